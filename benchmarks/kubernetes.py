@@ -55,7 +55,7 @@ WRITING = 10
 """Seconds for which the client writes before the outage."""
 EARLY = 15
 """Seconds from the outage to the early moment."""
-PATIENCE = 900
+TIMEOUT = 900
 """Seconds for a first write, and for the cluster to be whole again."""
 
 
@@ -87,7 +87,7 @@ class Taken:
 
 def insist(request: Callable[[], T]) -> T:
     """Repeat a request that is not measured, because on a busy machine it can time out."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while time.monotonic() < deadline:
         with suppress(EtcdFailed):
             return request()
@@ -183,8 +183,8 @@ def await_whole_cluster(cluster: Cluster, number: int, leader: str) -> None:
             return current == wanted and all(map(etcd.healthy, etcd.members))
         return False
 
-    wait_until(runs_pod, "a new pod on the survivor", PATIENCE, 1)
-    wait_until(leads, f"{leader} to lead", PATIENCE, 1)
+    wait_until(runs_pod, "a new pod on the survivor", TIMEOUT, 1)
+    wait_until(leads, f"{leader} to lead", TIMEOUT, 1)
 
 
 def lose_two_disks(cluster: Cluster, prefix: str) -> set[str]:
@@ -220,7 +220,7 @@ def lose_two_disks(cluster: Cluster, prefix: str) -> set[str]:
 
 def time_writes(write: Callable[[int], object], ended: threading.Event) -> list[float]:
     """Return the moments at which `write` succeeds, up to the first after `ended`. Its argument counts the attempts."""
-    moments, deadline = [], time.monotonic() + PATIENCE
+    moments, deadline = [], time.monotonic() + TIMEOUT
     for attempt in count():
         is_last = ended.is_set()
         with suppress(LabError):
@@ -301,7 +301,7 @@ class Outage:
             insist(lambda: etcd.put(f"{prefix}last", "", SURVIVOR))
             return f"{prefix}last" in self.informer.keys
 
-        wait_until(has_caught_up, "the watcher to catch up", PATIENCE, 1)
+        wait_until(has_caught_up, "the watcher to catch up", TIMEOUT, 1)
         stored = set(insist(lambda: etcd.keys(prefix, SURVIVOR)))
         pauses = [later - earlier for earlier, later in pairwise([begun, *kubernetes_writes])]
         return Taken(

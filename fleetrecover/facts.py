@@ -20,6 +20,7 @@ from fleetrecover.etcd.pair import DataPair
 from fleetrecover.etcd.symptoms import FlushTimes, Symptoms
 from fleetrecover.model import Fleet, Host
 from fleetrecover.systemd.unit import UnitSpec
+from fleetrecover.util.codec import stored_as
 
 Definition = ContainerSpec | UnitSpec
 """How a node starts etcd, with one type for each kind of runtime. Only the runtime (`runtime/`) reads its fields. In a
@@ -50,7 +51,7 @@ AWAITS_QUORUM = "awaits-quorum"
 class Role(StrEnum):
     """The purpose of a container that fleetrecover created and labelled."""
 
-    QUARANTINE = "quarantine"  # boots a copy of the data without a network; never the real container
+    ISOLATED = "quarantine"  # boots a copy of the data without a network; never the real container
     JOINING = "joining"  # runs a joining member until the node's own container takes over
     MEMBER = "member"  # permanently replaces an original that could not be started again
     TWIN = "twin"  # replaces an original that is removed when it stops (`--rm`)
@@ -408,7 +409,7 @@ class RunDir:
 
     run: str
     path: str
-    pin: RunManifest | None
+    manifest: RunManifest | None = field(metadata=stored_as("pin"))  # None if `run.json` is missing or unreadable
     containers: bool = False
     original: bool = False
     partial: bool = False
@@ -441,11 +442,6 @@ class RunDir:
     )  # it has reached the stage that stops etcd and its dependents
     elsewhere_free: int | None = field(default=None, kw_only=True)  # bytes, while the original is in the work directory
     elsewhere_original: int = field(default=0, kw_only=True)  # the bytes of that original
-
-    @property
-    def manifest(self) -> RunManifest | None:
-        """The run's `run.json` on this node; None if it is missing or unreadable."""
-        return self.pin
 
     @property
     def is_closed(self) -> bool:
@@ -493,7 +489,7 @@ class AbsentDisk:
 class DataDir:
     """A data directory on a node. Sizes are in bytes.
 
-    `path` is as given in the container's definition, and `real` has symbolic links resolved. `keep_root` holds the run
+    `path` is as given in the container's definition, and `real` has symbolic links resolved. `backup_root` holds the run
     directories. It is next to the data directory if that is on the same filesystem, and otherwise inside it, so that a
     move is always a rename. `inner` lists the parts of `member` that are symbolic links or mount points, in which case
     the data is not all in one place.
@@ -503,7 +499,7 @@ class DataDir:
     real: str
     exists: bool
     has_member: bool
-    keep_root: str
+    backup_root: str = field(metadata=stored_as("keep_root"))
     size: int = 0
     free: int = 0
     owner: str = ""
@@ -522,17 +518,12 @@ class DataDir:
     who: str = ""  # the user that read the directory, for messages
     forbidden: str = ""  # the first path that this user may not read
     unwritable: str = ""  # the first path that this user may not write to
-    foreign: str = ""  # `keep_root` if it is a link or another user's; it is then not read
+    foreign: str = ""  # `backup_root` if it is a link or another user's; it is then not read
     no_engine: str = ""  # why a non-root login cannot act as root through the container runtime
     absent: AbsentDisk | None = field(default=None, kw_only=True)  # the other fields then describe what lies below it
     unused_mount: AbsentDisk | None = field(default=None, kw_only=True)  # absent too, but optional or given up
     hiding_mount: str = field(default="", kw_only=True)  # mounted over the files that the running etcd uses
     foreign_wal_root: str = field(default="", kw_only=True)  # the WAL's backup directory, if a link or another user's
-
-    @property
-    def backup_root(self) -> str:
-        """The directory that holds the run directories, with their backups."""
-        return self.keep_root
 
     @property
     def can_reflink(self) -> bool:
@@ -766,7 +757,7 @@ class NodeFacts:
     helpers: tuple[tuple[str, str], ...] = ()  # other containers that matter: (name, state)
     images: frozenset[str] = frozenset()
     data: DataDir | None = None
-    keeps: tuple[RunDir, ...] = ()
+    run_dirs: tuple[RunDir, ...] = field(default=(), metadata=stored_as("keeps"))
     hold: Lease | None = None
     log: Log | None = None
     log_problem: Problem | None = None
@@ -831,11 +822,6 @@ class NodeFacts:
     peer_callers: tuple[str, ...] | None = field(default=None, kw_only=True)
     check: DataCheck | None = None
     pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
-
-    @property
-    def run_dirs(self) -> tuple[RunDir, ...]:
-        """The directory of each run on this node, open or closed."""
-        return self.keeps
 
     @property
     def damage(self) -> str:

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 import pyte
 
 ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\r")
-PATIENCE = 300
+TIMEOUT = 300
 _LONG = r"(?:fleetrecover|fab|ssh|for host in|docker|systemctl)(?: [^ `\n]+){3,}"
 _VERBS = "check|clean|diagnose|drill|history|hosts|lab|plan|recover|run-config|runs|snapshot|survey|undo|verify"
 _PROGRAMS = "fab|rke|ssh|ssh-keygen|ssh-keyscan|kubectl|unzip|nc|faillock|systemctl|printf|ansible-inventory"
@@ -93,7 +93,7 @@ def on_terminal(argv, answers, *, env, cwd, meanwhile=lambda: None):
             os._exit(127)
     seen, answered, asked = b"", 0, []
     with suppress(OSError):  # EIO: the program has exited
-        while select.select([terminal], [], [], PATIENCE)[0]:
+        while select.select([terminal], [], [], TIMEOUT)[0]:
             seen += os.read(terminal, 65536)
             meanwhile()
             line = ESCAPES.sub("", seen[answered:].decode(errors="replace")).rpartition("\n")[2]

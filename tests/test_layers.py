@@ -343,7 +343,7 @@ def test_diagnosis_asks_replicas_and_runs_instead_of_reading_their_facts():
         f"{module}:{node.lineno} reads {node.attr}"
         for module in modules_of("diagnosis")
         for node in nodes_of(module, ast.Attribute)
-        if node.attr in ("consistent_index", "keeps", "run_dirs")
+        if node.attr in ("consistent_index", "run_dirs")
     ]
     assert read == []
 

@@ -162,7 +162,7 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     def do_next(means: Any, wish: RecoverOptions, task: str, host: str | None) -> tuple[StepResult, ...]:
         means.confirm(survey, judged, plan)
         chosen, _ = single_step.find_ready_task_steps(plan, task, host)
-        return tuple(StepResult(type(step).__name__, step.node, 0.1) for step in chosen)
+        return tuple(StepResult(step.code, step.node, 0.1) for step in chosen)
 
     monkeypatch.setattr(recovery, "open_fleet", reached)
     monkeypatch.setattr(single_step, "run_task_steps", do_next)
@@ -229,7 +229,7 @@ def test_a_nodes_own_preparation_must_precede_its_next_step() -> None:
     survey = fleet.survey()
     plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
     assert [
-        type(step).__name__
+        step.code
         for step in single_step.find_ready_steps(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[
             0
         ]
@@ -310,7 +310,7 @@ def test_only_the_blocks_spare_tasks_succeed_on_a_healthy_cluster(
 ) -> None:
     survey = recovered_survey()
     if not has_run:
-        survey = replace(survey, nodes=tuple(replace(node, keeps=()) for node in survey.nodes))
+        survey = replace(survey, nodes=tuple(replace(node, run_dirs=()) for node in survey.nodes))
     monkeypatch.setattr(
         single_step, "survey_and_plan", lambda *_, **__: (survey, diagnose(survey, RecoverOptions()), None)
     )

@@ -60,8 +60,10 @@ def bump_booted_data(driver: Driver, step: s.BumpBooted) -> str:
 def stage_bumped_seed(driver: Driver, step: s.BumpSeed) -> str:
     """Stage the source of a reseed with its log applied and its revision raised, unless an earlier attempt has done so."""
     source = driver.seed_source.read_payload_layout(driver, step, step.node)
-    if step.quarantine:
-        driver.run_actions(step, s.remove_isolated_actions(step, driver.runtime_for(step.node), step.quarantine))
+    if step.isolated_containers:
+        driver.run_actions(
+            step, s.remove_isolated_actions(step, driver.runtime_for(step.node), step.isolated_containers)
+        )
     bumped = _read_earlier_bump(driver, step) or _bump_copy(driver, step, source)
     staged = replace(step, part=commands.BUMPED, end=Position(step.seed.term, step.seed.new_last_index))
     covered = driver.seed_source.read_payload_layout(driver, staged, step.node).log.snapshot.index
@@ -137,7 +139,7 @@ def bump_and_reboot_copy(
     return bumped
 
 
-def hash_keys_and_bump(driver: Driver, step: s.Quarantine, boot: Callable[[], object]) -> Proof | None:
+def hash_keys_and_bump(driver: Driver, step: s.ResetInIsolation, boot: Callable[[], object]) -> Proof | None:
     """Hash the keys of the isolated etcd, stop it and raise its revision, without booting it again.
 
     After a compaction `hashkv` covers only the current keys, as it does after a bump. The final verification therefore
@@ -163,7 +165,7 @@ def hash_keys_and_bump(driver: Driver, step: s.Quarantine, boot: Callable[[], ob
     return replace(proof, compact_revision=revision + step.bump, bump=step.bump)
 
 
-def _list_keys_and_bump(driver: Driver, step: s.Quarantine, status: EndpointStatus) -> Proof:
+def _list_keys_and_bump(driver: Driver, step: s.ResetInIsolation, status: EndpointStatus) -> Proof:
     """Like `hash_keys_and_bump`, for an etcd that refuses to hash the raised revision once a client has written.
 
     It still lists the keys at that revision, so the proof has the digest that `bump_and_reboot_copy` would compare. That digest
@@ -193,7 +195,7 @@ def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
     return before.revision
 
 
-def _stop_and_read_database(driver: Driver, step: s.Quarantine) -> tuple[probes.WalFile, bbolt.DbFacts]:
+def _stop_and_read_database(driver: Driver, step: s.ResetInIsolation) -> tuple[probes.WalFile, bbolt.DbFacts]:
     """Stop the isolated etcd, and read its database."""
     stop = driver.runtime_for(step.node).stop(step.container)
     return _read_copy_database(

@@ -151,11 +151,11 @@ class Driver:
     def report_step_start(self, step: s.Step) -> None:
         """Report the start of a step, and write it to the journal."""
         self.events.step_begins(step)
-        self.journal.write("intent", step=type(step).__name__, node=step.node)
+        self.journal.write("intent", step=step.code, node=step.node)
 
     def run_and_record_step(self, step: s.Step, begun: float, work: Callable[[], str | None]) -> StepResult:
         """Run the work of a step that started at `begun`, then report and journal its result."""
-        name = type(step).__name__
+        name = step.code
         error: FleetRecoverError | None = None
         detail = ""
         try:
@@ -300,7 +300,7 @@ class Driver:
         own = self._find_etcd_instance(name)
         if own is None:
             raise FleetRecoverError(_("{name}: cannot work out how to query its etcd", name=name))
-        return replace(self.runtime_for(name).ctl(own), container=self.etcd_container_name(name))
+        return replace(self.runtime_for(name).etcdctl(own), container=self.etcd_container_name(name))
 
     def can_query_etcd(self, name: str) -> bool:
         """Return whether `etcdctl_for` can build a client for that node."""
@@ -426,7 +426,7 @@ class Driver:
 
     def journal_command(self, step: s.Step, command: Command) -> None:
         """Write a command to the journal before it is sent."""
-        name = type(step).__name__
+        name = step.code
         self.journal.write("command", node=step.node, step=name, name=command.name, shown=command.display_text)
 
     def report_unknown_outcome(self, step: s.Step, name: str, error: RemoteError) -> None:
@@ -633,7 +633,7 @@ def run_batch(driver: Driver, batch: Sequence[s.ActionStep]) -> list[StepResult]
     outcomes: list[StepResult] = []
     for step, each in zip(batch, acts, strict=True):
         if outcomes and not outcomes[-1].ok:
-            not_begun = StepResult(type(step).__name__, step.node, 0.0, "", FleetRecoverError(NOT_BEGUN))
+            not_begun = StepResult(step.code, step.node, 0.0, "", FleetRecoverError(NOT_BEGUN))
             driver.report_step_end(step, not_begun)
             continue
         rest, succeeded_count = each[succeeded_count:], max(0, succeeded_count - len(each))

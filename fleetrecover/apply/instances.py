@@ -58,7 +58,7 @@ def describe_instance_and_log(driver: Driver, node: str, container: str) -> str:
     log_excerpt = extract_log_message(fatal[-1]) if fatal else "\n".join(lines[-5:]).strip()[-600:]
     return _(
         "{noun} {container} is {status}; last log output: {details}",
-        noun=driver.runtime_for(node).hand.noun,
+        noun=driver.runtime_for(node).manual_commands.noun,
         container=container,
         status=status,
         details=log_excerpt,
@@ -71,7 +71,12 @@ def describe_member_and_log(driver: Driver, node: str) -> str:
     status, lines = _describe_instance_status(driver, node, container), read_instance_log_tail(driver, node, container)
     reason, rest = extract_error_line(lines)
     parts = [
-        _("{noun} {container} is {status}", noun=driver.runtime_for(node).hand.noun, container=container, status=status)
+        _(
+            "{noun} {container} is {status}",
+            noun=driver.runtime_for(node).manual_commands.noun,
+            container=container,
+            status=status,
+        )
         + (format_text(": {}", extract_log_message(reason)) if reason else ""),
         *rest[-2:],
     ]

@@ -72,7 +72,9 @@ def query_revision_and_hash(reader: NodeReader, ctl: Etcdctl, status: EndpointSt
     )
 
 
-def await_revision_and_hash(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResult | None = None) -> Proof:
+def await_revision_and_hash(
+    driver: Driver, step: s.ResetInIsolation | s.ProveSeed, copy: BootResult | None = None
+) -> Proof:
     """Wait until the isolated etcd responds as the survivor, and return the proof."""
     ctl = etcdctl_for_isolated(driver, step.node, step.container)
     reader, status = await_isolated_survivor(driver, step, (ctl.hashkv(0), *([copy.written] if copy else [])))
@@ -85,7 +87,7 @@ def await_revision_and_hash(driver: Driver, step: s.Quarantine | s.ProveSeed, co
 
 
 def await_isolated_survivor(
-    driver: Driver, step: s.Quarantine | s.ProveSeed, extra_probes: Sequence[Probe[Any]] = ()
+    driver: Driver, step: s.ResetInIsolation | s.ProveSeed, extra_probes: Sequence[Probe[Any]] = ()
 ) -> tuple[NodeReader, EndpointStatus]:
     """Wait until the isolated etcd responds, and check its member id and revision.
 

@@ -106,10 +106,10 @@ def build_lock_failure_error(node: NodeFacts, backup_root: str, result: Result) 
     if full or (node.data is not None and node.data.free < 1 << 20):
         return Refused(
             _(
-                "{node}: no space is left on the filesystem of {keep_root}, so neither etcd nor fleetrecover can "
+                "{node}: no space is left on the filesystem of {backup_root}, so neither etcd nor fleetrecover can "
                 "write there; nothing was changed",
                 node=node.name,
-                keep_root=backup_root,
+                backup_root=backup_root,
             ),
             hint=_(
                 "free some space on the filesystem of {location} on {node}, then run the same command again",
@@ -120,15 +120,15 @@ def build_lock_failure_error(node: NodeFacts, backup_root: str, result: Result) 
     if result.exit_code in REFUSALS:
         return Refused(
             _(
-                "{node}: {keep_root}: {refusals}; nothing was changed",
+                "{node}: {backup_root}: {refusals}; nothing was changed",
                 node=node.name,
-                keep_root=backup_root,
+                backup_root=backup_root,
                 refusals=REFUSALS[result.exit_code],
             ),
             hint=_(
-                "check the owner and mode of {keep_root} on {node}: backups need a directory that only the login user "
+                "check the owner and mode of {backup_root} on {node}: backups need a directory that only the login user "
                 "can write to",
-                keep_root=backup_root,
+                backup_root=backup_root,
                 node=node.name,
             ),
         )
@@ -139,8 +139,8 @@ def build_lock_failure_error(node: NodeFacts, backup_root: str, result: Result) 
             details=stderr or _("exit code {exit_code}", exit_code=result.exit_code),
         ),
         hint=_(
-            "check that {keep_root} is writable on {node}, then run the same command again",
-            keep_root=backup_root,
+            "check that {backup_root} is writable on {node}, then run the same command again",
+            backup_root=backup_root,
             node=node.name,
         ),
     )
@@ -257,14 +257,14 @@ class NodeLease:
         )
         for __ in range(3):
             wanted, begun = self._commands_to_prefetch(node.name) if prefetch else (), time.time()
-            result, quiet, *prefetched = self._send_with_retries(node.host, action.command, still, *wanted)
+            result, in_use_guard, *prefetched = self._send_with_retries(node.host, action.command, still, *wanted)
             if result.exit_code == 0:
-                if self._cache is not None and wanted and parse_blocking_action(quiet) is None:
+                if self._cache is not None and wanted and parse_blocking_action(in_use_guard) is None:
                     self._cache.prefetcher.store_prefetched(
                         node.name, map_results_to_commands(wanted, prefetched), begun
                     )
                 self._locked_hosts.append(node.host)
-                self._busy_checks[node.name] = quiet
+                self._busy_checks[node.name] = in_use_guard
                 return
             self.is_uncontended = False
             if result.exit_code != actions.HELD:

@@ -93,8 +93,8 @@ def stage_seed_data(driver: Driver, step: s.SeedData) -> str:
     return detail
 
 
-def _isolated_removal_actions(driver: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
-    return tuple(s.remove_isolated_actions(step, driver.runtime_for(step.node), step.quarantine))
+def _isolated_removal_actions(driver: Driver, step: s.SeedData | s.BootSeed | s.InstallSeed) -> tuple[Action, ...]:
+    return tuple(s.remove_isolated_actions(step, driver.runtime_for(step.node), step.isolated_containers))
 
 
 def _transfer_seed_data(driver: Driver, step: s.SeedData, payload: SeedPayload, pieces: Sequence[Piece]) -> None:
@@ -263,7 +263,7 @@ def _verify_bumped_seed(driver: Driver, step: s.ProveSeed) -> Proof:
     return split_bump_from_proof(step, proof, bumped)
 
 
-def install_staged_seed(driver: Driver, step: s.AdoptSeed) -> str:
+def install_staged_seed(driver: Driver, step: s.InstallSeed) -> str:
     """Check a host's staged data and install it. The script does nothing if the data is already installed.
 
     Data that this process staged and verified is not checked again: no isolated container is left on it, and nothing
@@ -285,7 +285,7 @@ def install_staged_seed(driver: Driver, step: s.AdoptSeed) -> str:
     return step.data
 
 
-def _verify_staged_wal(driver: Driver, step: s.AdoptSeed) -> None:
+def _verify_staged_wal(driver: Driver, step: s.InstallSeed) -> None:
     """Raise CommandFailed if the staged WAL has the wrong member id, cluster id, term or commit index."""
     member = posixpath.join(step.paths.path_of("work"), "member")
     reader = driver.reader(step.node)

@@ -45,9 +45,9 @@ def advance_commit_index(driver: Driver, step: s.RaiseCommit) -> str:
     return _("commit {last}", last=step.last)
 
 
-def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
+def reset_in_isolation(driver: Driver, step: s.ResetInIsolation) -> str:
     """Run `--force-new-cluster` on the copy in an isolated container, and record what it answers."""
-    driver.runtime_for(step.node).check_quarantine(step.spec)
+    driver.runtime_for(step.node).check_isolation(step.spec)
     rt = driver.runtime_for(step.node)
     remove = rt.remove(step.container, step.paths.run)
     before = [remove, actions.rename_run_subdir(step.paths, "work", "booted")]
@@ -68,7 +68,7 @@ def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
     )
 
 
-def _bump_isolated_copy(driver: Driver, step: s.Quarantine) -> Proof:
+def _bump_isolated_copy(driver: Driver, step: s.ResetInIsolation) -> Proof:
     """Raise the revision of the copy that is running in isolation, and return its proof."""
     boot = partial(launch_isolated, driver, step, step.container, step.spec)
     if step.boots_once and (proof := hash_keys_and_bump(driver, step, boot)) is not None:

@@ -89,12 +89,12 @@ def hand_to_kubelet(driver: Driver, step: s.StartOriginal | s.PutContainerBack) 
 def _start_pod_despite_api_servers(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
     """Unless the kubelet starts the pod at once, end the API servers that it may wait for."""
 
-    def is_kubelet_waiting(patience: int = limits.PROMPT_KUBELET) -> bool:
-        offer = driver.runtime_for(step.node).offer(step.container_id, step.name, patience)
+    def is_kubelet_waiting(timeout: int = limits.PROMPT_KUBELET) -> bool:
+        offer = driver.runtime_for(step.node).offer(step.container_id, step.name, timeout)
         return offer is not None and WAITING in driver.run_action_with_retries(step, offer).text.split()
 
-    patience = limits.NEXT_KUBELET if driver.has_seen_kubelet_wait else limits.PROMPT_KUBELET
-    if not is_kubelet_waiting(patience) or not step.ends_api_servers_on:
+    timeout = limits.NEXT_KUBELET if driver.has_seen_kubelet_wait else limits.PROMPT_KUBELET
+    if not is_kubelet_waiting(timeout) or not step.ends_api_servers_on:
         return
     driver.has_seen_kubelet_wait = True
     # A host without an API server needs the restart too, because one that is starting keeps an old kubelet waiting.
@@ -224,7 +224,9 @@ def _build_no_leader_error(
 ) -> WaitTimeout:
     """Return the error of a wait for a leader. Its `failures` and its advice are about the members that have failed."""
     host = next(iter(failures), step.node)
-    logs = format_ssh_command(driver, host, driver.runtime_for(host).hand.logs(driver.etcd_container_name(host)))
+    logs = format_ssh_command(
+        driver, host, driver.runtime_for(host).manual_commands.logs(driver.etcd_container_name(host))
+    )
     hint = _(
         "fix the errors that the members report (`{logs}` shows a log), then run the same command again", logs=logs
     )
@@ -265,7 +267,7 @@ def _probe_silent_peer_ports(driver: Driver, names: Sequence[str]) -> list[str]:
     return sorted(silent)
 
 
-def start_and_check_dependents(driver: Driver, step: s.StartNeighbours) -> str:
+def start_and_check_dependents(driver: Driver, step: s.StartDependents) -> str:
     """Start the containers that the run stopped, and check that they stay up."""
     reader, directory = driver.reader(step.node), driver.survey.fleet.etcd.snapshots
     progress, listing = read_restore_progress(step.paths), glance_at_snapshot_dir(directory)
@@ -290,10 +292,10 @@ def start_and_check_dependents(driver: Driver, step: s.StartNeighbours) -> str:
             return _("none was started")
     # Start the snapshot container last, after everything else is up.
     names.sort(key=lambda name: name == s.ROLLING)
-    driver.run_action(step, driver.runtime_for(step.node).start_neighbours(names))
+    driver.run_action(step, driver.runtime_for(step.node).start_dependents(names))
     if runtime_name_of(driver.survey.fleet, driver.host(step.node)) == "static-pod":
         return _("{instance}, restarted", instance=", ".join(names))  # the script has watched the kubelet
-    probe = driver.runtime_for(step.node).neighbours(names)
+    probe = driver.runtime_for(step.node).dependents(names)
     before = {each.name: each for each in driver.run_probe(step.node, probe)}
     driver.sleep(limits.SETTLE)
     after = {each.name: each for each in driver.run_probe(step.node, probe)}

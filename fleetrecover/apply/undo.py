@@ -58,5 +58,5 @@ def start_stopped_dependents(driver: Driver, step: s.StartStopped) -> str:
     stopped = driver.run_probe(step.node, read_restore_progress(step.paths)).stopped
     names = [name for name in step.names if name in stopped]
     if names:
-        driver.run_action(step, driver.runtime_for(step.node).start_neighbours(names))
+        driver.run_action(step, driver.runtime_for(step.node).start_dependents(names))
     return ", ".join(names) or _("none had been stopped")

@@ -66,7 +66,9 @@ def poll_with_progress(
                 )
             )
 
-    logs = format_ssh_command(driver, host, driver.runtime_for(host).hand.logs(driver.etcd_container_name(host)))
+    logs = format_ssh_command(
+        driver, host, driver.runtime_for(host).manual_commands.logs(driver.etcd_container_name(host))
+    )
     return wait_until(
         probe,
         what=what,
@@ -185,7 +187,7 @@ class StartWatch:
         instance = describe_instance_and_log(driver, node, self._container)
         if self._fatal not in instance:  # it has been restarted since, and logged other lines
             instance = self._fatal
-        logs = format_ssh_command(driver, node, driver.runtime_for(node).hand.logs(self._container))
+        logs = format_ssh_command(driver, node, driver.runtime_for(node).manual_commands.logs(self._container))
         return WaitTimeout(
             node,
             _("etcd keeps exiting: {instance}", instance=instance),

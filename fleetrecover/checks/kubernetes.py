@@ -24,13 +24,13 @@ def with_kubernetes_health(conclusion: Conclusion, health: kubernetes.Kubernetes
     )
     failed = [check for check in health.checks if not check.ok]
     if not failed or diagnosis.verdict is not Verdict.HEALTHY:
-        return replace(conclusion, diagnosis=diagnosis, judgement=verification)
+        return replace(conclusion, diagnosis=diagnosis, verification=verification)
     why = _(
         "etcd is healthy, but Kubernetes needs attention ({check})", check=", ".join(check.name for check in failed)
     )
     diagnosis = replace(diagnosis, verdict=Verdict.DEGRADED, why=why)
     return replace(
-        conclusion, diagnosis=diagnosis, judgement=verification, next=_("Next: {advice}.", advice=failed[0].hint)
+        conclusion, diagnosis=diagnosis, verification=verification, next=_("Next: {advice}.", advice=failed[0].hint)
     )
 
 

@@ -148,7 +148,9 @@ def snapshot_findings(observed: Observed) -> Iterator[Finding]:
 
 def _rolling_stopped_finding(survey: Survey, name: str) -> Finding:
     host = survey.node(name).host
-    start = format_ssh_line(survey.fleet, host, start_instance_command(runtime_of(survey.fleet, host).hand, ROLLING))
+    start = format_ssh_line(
+        survey.fleet, host, start_instance_command(runtime_of(survey.fleet, host).manual_commands, ROLLING)
+    )
     return _ROLLING_STOPPED.build_finding(name, container=ROLLING, start=start)
 
 

@@ -277,7 +277,7 @@ def _refuse_several_members(survey: Survey) -> None:
     from fleetrecover.runtime import runtime_of
 
     node = survey.nodes[0]
-    members, manual_commands = find_colocated_members(node), runtime_of(survey.fleet).hand
+    members, manual_commands = find_colocated_members(node), runtime_of(survey.fleet).manual_commands
     if len(members) < 2:
         return
     stopped = [each.name for each in members if not each.is_running]

@@ -40,7 +40,7 @@ def with_local_host_names(survey: Survey) -> Survey:
     # An unreachable host may have been recorded under a name that now belongs to another host.
     now |= {(run, naming, name): _("{name} of run {run}", name=name, run=run) for run, naming, name in taken}
     nodes = [
-        replace(node, keeps=tuple(_translate_manifest_host_names(node, run_dir, now) for run_dir in node.run_dirs))
+        replace(node, run_dirs=tuple(_translate_manifest_host_names(node, run_dir, now) for run_dir in node.run_dirs))
         for node in survey.nodes
     ]
     return replace(survey, nodes=tuple(nodes))
@@ -68,5 +68,5 @@ def _translate_manifest_host_names(node: NodeFacts, run_dir: RunDir, local_names
     dead = tuple(local_name_of(word) for word in manifest.dead)
     return replace(
         run_dir,
-        pin=replace(manifest, host=node.name, survivor=local_name_of(manifest.survivor), dead=dead, meant=meant),
+        manifest=replace(manifest, host=node.name, survivor=local_name_of(manifest.survivor), dead=dead, meant=meant),
     )

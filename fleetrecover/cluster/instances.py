@@ -39,8 +39,8 @@ def find_leftover_containers(node: NodeFacts, run: str | None, *, resets: bool =
     return tuple(
         container
         for container in node.containers
-        if container.role in (Role.JOINING, Role.QUARANTINE)
-        and (container.created_by_run != run or (container.role is Role.QUARANTINE and not resets))
+        if container.role in (Role.JOINING, Role.ISOLATED)
+        and (container.created_by_run != run or (container.role is Role.ISOLATED and not resets))
         and container.created_by_run is not None
         and not str(container.created_by_run).startswith(TRIAL)
     )
@@ -92,7 +92,7 @@ def container_with_proper_name(survey: Survey, node: NodeFacts) -> Container | N
 
 def instance_noun_for(survey: Survey, node: NodeFacts | None = None) -> str:
     """Return the word for an etcd instance on the node, or in the cluster: "container", "service" or "pod"."""
-    return runtime.runtime_of(survey.fleet, node.host if node is not None else None).hand.noun
+    return runtime.runtime_of(survey.fleet, node.host if node is not None else None).manual_commands.noun
 
 
 def describe_instance(survey: Survey, node: NodeFacts, container: Container) -> str:

@@ -61,7 +61,7 @@ def _mark_handed_over_undos_done(survey: Survey, options: RecoverOptions) -> Sur
         run_dirs = tuple(
             replace(each, undone=True, undoing=False) if each.run in waiting else each for each in node.run_dirs
         )
-        nodes.append(replace(node, keeps=run_dirs))
+        nodes.append(replace(node, run_dirs=run_dirs))
     return replace(survey, nodes=tuple(nodes))
 
 
@@ -88,7 +88,7 @@ def mark_run_withdrawn(survey: Survey, run: str) -> Survey:
             replace(run_dir, undone=True, stale=True) if run_dir.run == run and not run_dir.undone else run_dir
             for run_dir in node.run_dirs
         )
-        nodes.append(replace(node, keeps=run_dirs))
+        nodes.append(replace(node, run_dirs=run_dirs))
     return replace(survey, nodes=tuple(nodes))
 
 
@@ -110,7 +110,7 @@ def _mark_runs_finished(node: NodeFacts, run_ids: Collection[str]) -> NodeFacts:
     run_dirs = tuple(
         replace(run_dir, finished=True, stale=True) if run_dir.run in stale else run_dir for run_dir in node.run_dirs
     )
-    return replace(node, keeps=run_dirs, containers=mark_permanent_containers(node.containers, run_dirs))
+    return replace(node, run_dirs=run_dirs, containers=mark_permanent_containers(node.containers, run_dirs))
 
 
 @dataclass(frozen=True)

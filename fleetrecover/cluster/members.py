@@ -147,7 +147,7 @@ def map_members_to_hosts(
     survey: Survey, members: tuple[Member, ...], learners: frozenset[int]
 ) -> tuple[ClusterMember, ...]:
     """Find each member's host: by the id in its data, else by its peer address, else by its etcd name."""
-    asked = ("seats", members, learners)
+    asked = ("members", members, learners)
     if asked not in survey.derived_cache:
         survey.derived_cache[asked] = _match_members_to_hosts(survey, members, learners)
     return cast("tuple[ClusterMember, ...]", survey.derived_cache[asked])

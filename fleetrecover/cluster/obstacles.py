@@ -122,7 +122,7 @@ def _give_up_absent_disk(node: NodeFacts) -> NodeFacts:
         posixpath.join(data.real, BACKUP_SUFFIX) if data.mount_point else data.real.rstrip("/") + BACKUP_SUFFIX
     )
     disk = replace(data.absent, bypassed=False)
-    return replace(node, data=replace(data, absent=None, unused_mount=disk, keep_root=backup_root))
+    return replace(node, data=replace(data, absent=None, unused_mount=disk, backup_root=backup_root))
 
 
 def find_unread_absent_disk(survey: Survey, node: NodeFacts) -> AbsentDisk | None:

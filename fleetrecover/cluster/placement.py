@@ -35,30 +35,20 @@ class MisplacedMember:
     advertises; empty if unknown.
     """
 
-    seat: ClusterMember
+    member: ClusterMember
     host: str
     named: tuple[str, ...]
     wanted: tuple[str, ...]
-
-    @property
-    def member(self) -> ClusterMember:
-        """The member that is misplaced."""
-        return self.seat
 
 
 @dataclass(frozen=True)
 class PeerUrlChange:
     """New peer URLs for a member. `detour`: they are temporary, and free the old URL for another member."""
 
-    seat: ClusterMember
+    member: ClusterMember
     host: str
     peer_urls: tuple[str, ...]
     detour: bool = False
-
-    @property
-    def member(self) -> ClusterMember:
-        """The member that gets the new peer URLs."""
-        return self.seat
 
 
 def find_misplaced_members(

@@ -91,7 +91,7 @@ def has_run_changed_member(node: NodeFacts, run_dir: RunDir) -> bool:
     if run_dir.undoing:
         return True
     for container in node.containers:
-        is_renamed_or_created = container.run == run_dir.run and container.created_for_role is not Role.QUARANTINE
+        is_renamed_or_created = container.run == run_dir.run and container.created_for_role is not Role.ISOLATED
         # A fence begins by disabling the restart policy.
         lost_policy = container.restart_policy == "no" and run_dir.policies.get(container.id, "no") != "no"
         was_stopped = run_dir.began_stopping and container.id in run_dir.ran and not container.is_running

@@ -170,7 +170,7 @@ class Run:
             run=self.id,
             survivor=manifest.survivor,
             kind=manifest.kind,
-            pinned=any(run_dir.has_moved_data for _, run_dir in still_open),
+            has_moved_data=any(run_dir.has_moved_data for _, run_dir in still_open),
             nodes=tuple(node.name for node, _ in still_open),
             started=manifest.started,
             dead=manifest.dead,
@@ -312,14 +312,9 @@ class ActiveRun:
     run: str
     survivor: str
     kind: str
-    pinned: bool
+    has_moved_data: bool
     nodes: tuple[str, ...]
     started: str
     dead: tuple[str, ...]
     cluster: str = ""
     method: str = RESET
-
-    @property
-    def has_moved_data(self) -> bool:
-        """Whether the run has moved data on any node, which fixes its survivor."""
-        return self.pinned

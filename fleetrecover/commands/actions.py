@@ -40,7 +40,7 @@ from fleetrecover.language import _
 # Re-exported from `codes`.
 
 
-Quiet = Callable[[str, str], list[str]]
+InUseGuard = Callable[[str, str], list[str]]
 """Given a data directory and a WAL directory, returns script lines that exit with STILL_RUNNING if either is in use."""
 
 
@@ -69,7 +69,7 @@ def create_run_dir(paths: RunPaths, manifest: Mapping[str, object]) -> Action:
     )
 
 
-def move_data_to_backup(in_use_guard: Quiet, paths: RunPaths, data: str, part: str = "original") -> Action:
+def move_data_to_backup(in_use_guard: InUseGuard, paths: RunPaths, data: str, part: str = "original") -> Action:
     """Move a node's data into the run's directory, using only renames within one filesystem.
 
     A separate WAL directory is moved first, to a directory beside it. A WAL that an interruption separated from its
@@ -151,7 +151,7 @@ def _copy_and_verify_backup(paths: RunPaths, member: str, backup_dir: str, need:
     ]
 
 
-def back_up_to_work_dir(in_use_guard: Quiet, paths: RunPaths, data: str, *, work_dir: str, need: int) -> Action:
+def back_up_to_work_dir(in_use_guard: InUseGuard, paths: RunPaths, data: str, *, work_dir: str, need: int) -> Action:
     """Back up the data to another filesystem, verify the backup, and turn the data in place into the working copy.
 
     This is for nodes without space for a copy. The backup becomes the original and is never written to. Both are
@@ -353,7 +353,7 @@ def _mark_no_data_backed_up(paths: RunPaths) -> str:
     return f"[ -e {original} ] || [ -L {original} ] || : > {quote(paths.no_data_marker)}"
 
 
-def restore_separated_wal(in_use_guard: Quiet, paths: RunPaths, data: str) -> Action:
+def restore_separated_wal(in_use_guard: InUseGuard, paths: RunPaths, data: str) -> Action:
     """Move a separate WAL back in place if an interruption separated it from its data. Run this before starting etcd."""
     lines = wal_dir.move_separated_wal_back(paths, data, in_use_guard(data, paths.wal))
     action = Action.from_lines(
@@ -443,7 +443,7 @@ def inherit_stopped_dependents(paths: RunPaths, earlier: RunPaths) -> Action:
     return Action.from_lines("inherit-stopped", lines).with_outline()
 
 
-def restore_original_data(in_use_guard: Quiet, paths: RunPaths, data: str) -> Action:
+def restore_original_data(in_use_guard: InUseGuard, paths: RunPaths, data: str) -> Action:
     """Move out the data that the run installed and restore the original, using renames within one filesystem.
 
     If the run moved no data, nothing is moved. If the node had no data, the data of a later join is moved out. If the
@@ -513,7 +513,7 @@ def _rename_outdated_proof(paths: RunPaths) -> list[str]:
     ]
 
 
-def _restore_from_work_dir(in_use_guard: Quiet, paths: RunPaths, data: str) -> list[str]:
+def _restore_from_work_dir(in_use_guard: InUseGuard, paths: RunPaths, data: str) -> list[str]:
     """Return lines that restore the original from the work directory and move the run's data there instead.
 
     Apart from temporary copies, nothing is removed until its copy has been verified.

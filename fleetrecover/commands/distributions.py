@@ -7,7 +7,7 @@ import posixpath
 from dataclasses import dataclass
 
 from fleetrecover import limits
-from fleetrecover.commands.actions import Quiet
+from fleetrecover.commands.actions import InUseGuard
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.kubernetes import ApiServer, readiness_from_curl
@@ -189,7 +189,7 @@ def back_up_bootstrap_files(paths: RunPaths, data: str, server: str) -> Action:
     )
 
 
-def restore_bootstrap_files(in_use_guard: Quiet, paths: RunPaths, data: str, server: str) -> Action:
+def restore_bootstrap_files(in_use_guard: InUseGuard, paths: RunPaths, data: str, server: str) -> Action:
     """Undo `back_up_bootstrap_files`, if it was done.
 
     The files that the server has written since are kept in the run's directory.

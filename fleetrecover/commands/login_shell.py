@@ -40,12 +40,12 @@ processes, read all files, preserve file attributes and set priorities.
 class LoginShell:
     """How to start a shell. `words` are already quoted for the login shell. `by` is "", "sudo" or the runtime's CLI.
 
-    `patience` is how many seconds longer than a plain `sh` it may take to start.
+    `timeout` is how many seconds longer than a plain `sh` it may take to start.
     """
 
     words: tuple[str, ...]
     by: str = ""
-    patience: float = 0.0
+    timeout: float = 0.0
 
     @property
     def uses_sudo(self) -> bool:

@@ -27,7 +27,7 @@ def runs_root_for_absent_disk(data: str) -> str:
 class RunPaths:
     """The paths of one run on one node.
 
-    `keep_root` is `<data>.fleetrecover`, or `<data>/.fleetrecover` where the data directory is a filesystem of its own.
+    `backup_root` is `<data>.fleetrecover`, or `<data>/.fleetrecover` where the data directory is a filesystem of its own.
     The names tell how far the run is, so nothing else has to remember it:
 
     original/   the data as it was, moved here whole; never written to
@@ -45,7 +45,7 @@ class RunPaths:
     its WAL is in its `member/wal` until it is installed.
     """
 
-    keep_root: str
+    backup_root: str
     run: str
     wal: str = ""
 
@@ -55,11 +55,6 @@ class RunPaths:
         if data is None:
             return cls(DEFAULT_DATA + ".fleetrecover", run)
         return cls(data.backup_root, run, data.wal)
-
-    @property
-    def backup_root(self) -> str:
-        """The directory that holds every run's directory on the node."""
-        return self.keep_root
 
     @property
     def wal_backup_root(self) -> str:

@@ -342,10 +342,10 @@ def activate_manifest(manifest_id: str, name: str, *, start: bool) -> Action:
     )
 
 
-def offer_manifest(manifest_id: str, name: str, patience: int) -> Action:
+def offer_manifest(manifest_id: str, name: str, timeout: int) -> Action:
     """Move a manifest into the kubelet's directory, and wait until etcd answers its peers.
 
-    It prints WAITING unless the pod starts within `patience` seconds. A kubelet that has to start first gets longer.
+    It prints WAITING unless the pod starts within `timeout` seconds. A kubelet that has to start first gets longer.
     """
     return _build_pod_action(
         "offer-manifest",
@@ -354,7 +354,7 @@ def offer_manifest(manifest_id: str, name: str, patience: int) -> Action:
             f'target="$manifests"/{quote(manifest_file_name(name))}',
             "earlier_ids=$(kubelet_etcd_ids)",
             _MOVE_TO_TARGET,
-            f"if kubelet_runs; then patience={patience}; else patience={2 * limits.PROMPT_KUBELET}; fi",
+            f"if kubelet_runs; then patience={timeout}; else patience={2 * limits.PROMPT_KUBELET}; fi",
             "resume_kubelet",
             # Without an API server, the kubelets of Docker's years need nearly as long as with one that holds them.
             f'[ "$engine" != {DOCKER} ] || exit 0',

@@ -115,7 +115,7 @@ class DataListing:
 
     data: DataDir
     files: tuple[WalFile, ...]
-    keeps: tuple[RunDir, ...]
+    run_dirs: tuple[RunDir, ...]
     kept_files: Mapping[str, tuple[WalFile, ...]]  # by run: the files of original/
     hold: Lease | None
     without_mount: DataDir | None = field(default=None, kw_only=True)  # `data`, if etcd does not use its absent mount
@@ -184,12 +184,12 @@ def parse_data_listing(path: str, text: str, *, is_member: Callable[[tuple[str, 
     if data.absent is not None and all(
         posixpath.dirname(run_dir["path"]) == runs_root_for_absent_disk(path) for run_dir in run_dirs
     ):
-        data = replace(data, keep_root=runs_root_for_absent_disk(path), unwritable="")
+        data = replace(data, backup_root=runs_root_for_absent_disk(path), unwritable="")
     return DataListing(
         data=data,
         without_mount=without_mount,
         files=_with_separate_wal_files(files, apart or astray) if "wal" in single else files,
-        keeps=tuple(
+        run_dirs=tuple(
             _parse_run_dir(run_dir) for run_dir in run_dirs if _RUN.fullmatch(posixpath.basename(run_dir["path"]))
         ),
         kept_files={posixpath.basename(run_dir["path"]): _files_of_original_backup(run_dir) for run_dir in run_dirs},
@@ -267,7 +267,7 @@ def _parse_data_dir(path: str, real: str, single: Mapping[str, str], several: Ma
         real=real,
         exists="exists" in single,
         has_member="member" in single or bool(several["walfile"]),
-        keep_root=posixpath.join(real, BACKUP_SUFFIX) if mount else real.rstrip("/") + BACKUP_SUFFIX,
+        backup_root=posixpath.join(real, BACKUP_SUFFIX) if mount else real.rstrip("/") + BACKUP_SUFFIX,
         size=int(_parse_number(single.get("size", "0")) + _parse_number(single.get("walsize", "0"))) * 1024,
         free=int(_parse_number(single.get("free") or "0")) * 1024,
         owner=single.get("owner", ""),
@@ -344,7 +344,7 @@ def _parse_run_dir(found: Mapping[str, Any]) -> RunDir:
     return RunDir(
         run=posixpath.basename(path),
         path=path,
-        pin=manifest,
+        manifest=manifest,
         containers="containers.json" in parts,
         original="original" in parts,
         partial="partial" in parts,

@@ -175,7 +175,7 @@ def trial_etcd_flags(data: str, environment: Sequence[str] = ()) -> tuple[str, .
 
 def boot_restored_trial(cli: str, image: str, paths: RunPaths, container: str, environment: Sequence[str]) -> Action:
     """Boot the restored trial data in a container without network and without restart policy."""
-    labels = {RUN_LABEL: paths.run, ROLE_LABEL: Role.QUARANTINE.value}
+    labels = {RUN_LABEL: paths.run, ROLE_LABEL: Role.ISOLATED.value}
     words = [
         cli,
         "run",

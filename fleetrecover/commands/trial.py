@@ -61,7 +61,7 @@ def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: s
 
 def remove_trials(cli: str, backup_root: str) -> Action:
     """Remove the containers and copies of this cluster's trials, including interrupted ones."""
-    label = quote(f"label={ROLE_LABEL}={Role.QUARANTINE.value}")
+    label = quote(f"label={ROLE_LABEL}={Role.ISOLATED.value}")
     sources = quote("{{range .Mounts}} {{.Source}}{{end}}")
     # Another cluster's trial has the same labels, but its copy is beside that cluster's data.
     own_copy = quote(f" {backup_root}/{TRIAL_PREFIX}")

@@ -152,7 +152,7 @@ def format_etcdctl_line(survey: Survey, node: NodeFacts, *subcommands: str) -> s
     own = own_container(survey, node)
     if own is None:
         return " && ".join(f"etcdctl {words}" for words in subcommands)
-    manual_commands = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).manual_commands
     return format_ssh_line(
         survey.fleet, node.host, " && ".join(manual_commands.etcdctl(own, words) for words in subcommands)
     )
@@ -160,7 +160,7 @@ def format_etcdctl_line(survey: Survey, node: NodeFacts, *subcommands: str) -> s
 
 def format_peer_url_update_line(survey: Survey, node: NodeFacts, urls: Iterable[tuple[int, Sequence[str]]]) -> str:
     """Return the line that gives members, by id, new peer URLs through a node's etcd."""
-    manual_commands = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).manual_commands
     return format_ssh_line(
         survey.fleet, node.host, manual.update_peer_urls_command(manual_commands, own_container(survey, node), urls)
     )
@@ -175,7 +175,7 @@ def peer_url_update_advice(survey: Survey, node: NodeFacts, member: int, urls: I
 
 def format_stop_etcd_line(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
     """Return the line that stops a node's etcd. With `for_good` it also stays stopped after a reboot."""
-    manual_commands = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).manual_commands
     running = next((c.name for c in node.running_containers), None)
     name = running or own_instance_name(survey, node)
     return format_ssh_line(
@@ -193,7 +193,7 @@ def pull_image_advice(survey: Survey, node: NodeFacts, image: str) -> str:
 
 def format_copy_data_out_line(survey: Survey, node: NodeFacts, container: Container) -> str:
     """Return the line that copies the data inside an instance to DIR. No stop comes first: it would delete a pod's files."""
-    manual_commands = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).manual_commands
     return format_ssh_line(
         survey.fleet, node.host, manual.copy_out(manual_commands, container.name, container.inside, "DIR")
     )
@@ -314,7 +314,7 @@ def runtime_down_advice(survey: Survey, node: NodeFacts) -> str:
     if node.cli_problem is not None and node.is_answer_over_limit:
         return format_text("{}: {}", node.name, _over_limit_advice(survey, node, node.cli_problem))
     error_text = (node.cli_problem.message if node.cli_problem else "").lower()
-    manual_commands = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).manual_commands
     return format_text(
         "{}: {}",
         node.name,
@@ -324,7 +324,7 @@ def runtime_down_advice(survey: Survey, node: NodeFacts) -> str:
 
 def _over_limit_advice(survey: Survey, node: NodeFacts, problem: Problem) -> str:
     """Return the advice for a runtime that may well be running, so that starting it would change nothing."""
-    listing = format_ssh_line(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.list())
+    listing = format_ssh_line(survey.fleet, node.host, runtime_of(survey.fleet, node.host).manual_commands.list())
     if problem.kind == TOO_SLOW:
         return _("check whether `{listing}` hangs; {advice}", listing=listing, advice=WAIT_LONGER)
     return _(

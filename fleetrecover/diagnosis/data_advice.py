@@ -277,7 +277,7 @@ def format_stop_and_move_command(survey: Survey, node: NodeFacts, suffix: str) -
     survivor's reset copy is in place, that copy is its data.
     """
     running = next((c.name for c in node.active_containers), None)
-    manual_commands = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).manual_commands
     run_dir = find_run_using_node_data(node)
     if suffix and run_dir is not None and not is_reset_copy_installed(node, run_dir.run):
         return manual.move_file(f"{run_dir.path}/original", f"{run_dir.path}/{suffix}")

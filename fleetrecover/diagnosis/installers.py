@@ -81,7 +81,7 @@ def _build_clear_host_command(survey: Survey, node: NodeFacts) -> OnHost:
     """Return the line that removes a host's etcd container, and moves its data out of the directory that RKE empties."""
     # RKE uses one path on all hosts, so another host's stands for that of one which is off.
     path = next((each.data.path for each in (node, *survey.healthy_nodes) if each.data is not None), DEFAULT_DATA)
-    manual_commands = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).manual_commands
     container = own_container(survey, node)
     name = container.name if container is not None else own_instance_name(survey, node)  # a fence renames the container
     commands = (

@@ -187,7 +187,7 @@ def _check_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool)
     ]
     if paused:
         hint = _("`{undelete}` ends the pause", undelete=servers[paused[0].node or ""].paused_by)
-        checks = (replace(_build_check_result(_("controllers paused"), paused, (), ""), cure=hint), *checks)
+        checks = (replace(_build_check_result(_("controllers paused"), paused, (), ""), hint=hint), *checks)
     delayed = {name: each.delayed for name, each in servers.items() if each.delayed.names}
     return KubernetesHealth(checks, (*paused, *ahead, *stale, *down, *unknown), delayed=delayed)
 

@@ -65,7 +65,9 @@ def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) ->
         ]
     if lasting := _persist_quota_advice(survey, node, quota):
         lines.append(format_text("  {}", lasting))
-    delete = manual.delete_prefix(runtime_of(survey.fleet, node.host).hand, own_container(survey, node), "PREFIX")
+    delete = manual.delete_prefix(
+        runtime_of(survey.fleet, node.host).manual_commands, own_container(survey, node), "PREFIX"
+    )
     lines.append(
         _(
             "To delete keys instead, first run `{save}`. Choose a PREFIX above, or a longer one with a namespace and its "
@@ -149,7 +151,7 @@ def _raise_quota_advice(survey: Survey, node: NodeFacts, own: Container, quota: 
     manager = first_supervisor_of(node, own)
     if manager is not None and manager.code == "compose":
         return _("set {setting} in its Compose file, and recreate the service", setting=setting)
-    manual_commands = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).manual_commands
     return _(
         "copy the command from `{show}`, and set {setting} in it. Run it on that host after `{retire}`",
         show=Rerun(("run-config", node.name)),

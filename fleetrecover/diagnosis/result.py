@@ -43,11 +43,11 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """The verdict, the remedy and the findings. `seats` are the known members; `choice` is the survivor, if one is needed."""
+    """The verdict, the remedy and the findings. `members` are the known members; `choice` is the survivor, if one is needed."""
 
     verdict: Verdict
     remedy: Remedy
-    seats: tuple[ClusterMember, ...]
+    members: tuple[ClusterMember, ...]
     findings: tuple[Finding, ...]
     choice: Choice | None = None
     open_run: ActiveRun | None = None
@@ -60,11 +60,6 @@ class Diagnosis:
     definition: Definition | None = field(default=None, kw_only=True)  # for the survivor, if no host has an instance
     can_undelete: bool = field(default=False, kw_only=True)  # the cause is lost writes that `undelete` brings back
     lost_writes: DataLoss | None = field(default=None, kw_only=True)  # those of the returned members in the cause
-
-    @property
-    def members(self) -> tuple[ClusterMember, ...]:
-        """The known members, with their hosts."""
-        return self.seats
 
     @property
     def voters(self) -> tuple[ClusterMember, ...]:

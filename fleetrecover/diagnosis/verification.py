@@ -57,7 +57,7 @@ class Expectation:
 
 @dataclass(frozen=True)
 class CheckResult:
-    """The result of one check. `cure` is the advice, if there is any.
+    """The result of one check. `hint` is the advice, if there is any.
 
     `unknown` means that it could not be made on every host. Such a check is `ok` if that does not fail the command.
     """
@@ -65,16 +65,11 @@ class CheckResult:
     name: str
     ok: bool
     detail: str
-    cure: str = ""
+    hint: str = ""
     unknown: bool = False
     compares_content: bool = field(default=False, kw_only=True, compare=False, repr=False)
     unseen: tuple[str, ...] = field(default=(), kw_only=True, compare=False, repr=False)
     """The unreachable hosts, if the check has passed on all others."""
-
-    @property
-    def hint(self) -> str:
-        """The advice for this result; empty if there is none."""
-        return self.cure
 
     @property
     def status(self) -> str:
@@ -597,7 +592,7 @@ def _check_restart_policies(survey: Survey, expected: Expectation) -> CheckResul
             (
                 node.host,
                 manual.set_autostart(
-                    runtime_of(survey.fleet, node.host).hand, own_instance_name(survey, node), on=True
+                    runtime_of(survey.fleet, node.host).manual_commands, own_instance_name(survey, node), on=True
                 ),
             )
             for node in map(survey.node, none)
@@ -634,12 +629,12 @@ def _describe_restart_policies(found: Mapping[str, Container | None], none: str)
 def _check_no_second_container(survey: Survey, expected: Expectation) -> CheckResult:
     odd, acts = [], []
     for node in survey.nodes:
-        manual_commands = runtime_of(survey.fleet, node.host).hand
+        manual_commands = runtime_of(survey.fleet, node.host).manual_commands
         name = own_instance_name(survey, node)
         for container in node.containers:
             if is_left_by_idle_restore(survey, container):
                 continue
-            if container.role is Role.QUARANTINE:
+            if container.role is Role.ISOLATED:
                 odd.append(_("{node}: {container} is left over from a reset", node=node.name, container=container.name))
             elif container.name != name and container.restart_policy not in ("no", ""):
                 odd.append(

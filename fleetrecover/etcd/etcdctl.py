@@ -20,9 +20,6 @@ from fleetrecover.language import _
 OF_KEYS = -2
 """The `compact_revision` of a hash that was computed from the keys, not by etcd: no hash of etcd's has it."""
 
-_HEALTHY = re.compile(r"^(?P<endpoint>\S+) is healthy: .*?(?:took = (?P<took>\S+))?$")
-_UNHEALTHY = re.compile(r"^(?P<endpoint>\S+) is unhealthy: (?P<error>.*)$")
-_DURATION = re.compile(r"([0-9.]+)(h|ms|m|s|µs|μs|us|ns)")
 _SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "μs": 1e-6, "us": 1e-6, "ns": 1e-9}
 
 

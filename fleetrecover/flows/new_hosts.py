@@ -218,7 +218,7 @@ class DefinitionFinder:
                 "for RKE1, add --like cluster.rkestate to `recover` or `snapshot restore`, "
                 "or --image IMAGE for its standard container. Otherwise give "
                 "{definition} as --like FILE",
-                definition=runtime_of(self.fleet).hand.definition(),
+                definition=runtime_of(self.fleet).manual_commands.definition(),
             ),
         )
 

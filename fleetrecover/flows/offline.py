@@ -250,7 +250,7 @@ def outline_diagnosis_and_plan(saved: SavedSurvey) -> tuple[Any, ...]:
         plan = plan_from_saved_survey(saved, options, run="r0", started=survey.taken_at)[2]
     except FleetRecoverError as error:
         return (type(error).__name__,)
-    return (*head, tuple((type(step).__name__, step.node) for step in plan.steps) if plan else ())
+    return (*head, tuple((step.code, step.node) for step in plan.steps) if plan else ())
 
 
 def plan_from_saved_survey(

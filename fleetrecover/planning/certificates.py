@@ -12,7 +12,15 @@ from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.ownership import SUBORDINATE, choose_data_owner
 from fleetrecover.runtime import runs_as_non_root
 
-_AFTER_THE_FENCE = (s.KeepData, s.KeepElsewhere, s.Quarantine, s.BootSeed, s.BumpSeed, s.AdoptRestored, s.AddMember)
+_AFTER_THE_FENCE = (
+    s.BackUpData,
+    s.KeepElsewhere,
+    s.ResetInIsolation,
+    s.BootSeed,
+    s.BumpSeed,
+    s.InstallRestored,
+    s.AddMember,
+)
 _STARTS = (s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join, s.AwaitQuorum)
 
 

@@ -45,14 +45,9 @@ class Conclusion:
     """The conclusion of a survey. `missing` are the inventory's hosts that are not voters; `next` says what to type."""
 
     diagnosis: Diagnosis
-    judgement: Verification
+    verification: Verification
     missing: tuple[str, ...]
     next: str
-
-    @property
-    def verification(self) -> Verification:
-        """The result of verifying all hosts."""
-        return self.judgement
 
     @property
     def verdict(self) -> Verdict:

@@ -30,12 +30,12 @@ from fleetrecover.planning.run_record import build_base_manifest
 from fleetrecover.planning.units import unit_planner_for
 from fleetrecover.steps import (
     AddMember,
-    Adopt,
-    AdoptSeed,
     AwaitQuorum,
+    BackUpData,
     Fence,
     FinishRun,
-    KeepData,
+    InstallCopy,
+    InstallSeed,
     OpenRun,
     RemoveLeftover,
     Stage,
@@ -252,16 +252,14 @@ class Attempt:
         """Yield the voters in the data of each lost host. That may be of an earlier cluster, or of a side that is given up."""
         for node in self.survey.nodes:
             is_out_of_reach = (
-                not new_survey.node(node.name).is_accessible and (KeepData.__name__, node.name) not in done_steps
+                not new_survey.node(node.name).is_accessible and (BackUpData.code, node.name) not in done_steps
             )
             if is_out_of_reach and node.log is not None and node.has_member_data:
                 yield voter_hosts_of(members_of_configuration(self.survey, node.log.configuration_at_end))
 
     def predict_stakes(self, done_steps: Done) -> Stakes:
         """Return the stakes as the plan and its progress suggest them, while a lost host is still waited for."""
-        installing = [
-            (type(step).__name__, step.node) for step in self.plan.steps if isinstance(step, Adopt | AdoptSeed)
-        ]
+        installing = [(step.code, step.node) for step in self.plan.steps if isinstance(step, InstallCopy | InstallSeed)]
         if not installing:
             voters = voter_hosts_of(
                 [each for each in self.diagnosis.members if not each.is_named_in(frozenset(self.plan.dead))]
@@ -270,7 +268,7 @@ class Attempt:
             voters = [host for __, host in installing]
         else:
             voters = voter_hosts_of(self.diagnosis.members)
-        added = {host for step, host in done_steps if step == AddMember.__name__} - set(voters)
+        added = {host for step, host in done_steps if step == AddMember.code} - set(voters)
         hosts = [node.name for node in self.survey.healthy_nodes] if self.survivor is None else [self.survivor]
         return Stakes(hosts=hosts, survivor=self.survivor, electorates=[[*voters, *added]])
 
@@ -317,7 +315,9 @@ def stop_left_out_stages(ctx: PlanContext, *, backs_up: bool) -> list[Stage]:
             lane.insert(
                 0,
                 OpenRun(
-                    *ctx.step_location(node), pin=manifest, containers=tuple(each.id for each in node.own_containers)
+                    *ctx.step_location(node),
+                    manifest=manifest,
+                    containers=tuple(each.id for each in node.own_containers),
                 ),
             )
         lanes.append(lane)

@@ -13,9 +13,9 @@ from fleetrecover.steps import (
     Fence,
     Preserve,
     RemoveLeftover,
-    StartNeighbours,
+    StartDependents,
     Step,
-    StopNeighbours,
+    StopDependents,
 )
 
 
@@ -24,14 +24,14 @@ def plan_stop_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]
     states = dict(node.helpers)
     if states.get(ROLLING) not in ("running", "restarting"):
         return []
-    return [StopNeighbours(*ctx.step_location(node), names=(ROLLING,))]
+    return [StopDependents(*ctx.step_location(node), names=(ROLLING,))]
 
 
 def plan_resume_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Start RKE's rolling snapshots again if this run stopped them."""
     if ROLLING not in dict(node.helpers):
         return []
-    return [StartNeighbours(*ctx.step_location(node), names=(ROLLING,))]
+    return [StartDependents(*ctx.step_location(node), names=(ROLLING,))]
 
 
 def nodes_in_fencing_order(ctx: PlanContext) -> list[NodeFacts]:
@@ -99,4 +99,4 @@ def isolated_container_names(ctx: PlanContext, node: NodeFacts) -> tuple[str, ..
 
 def existing_isolated_containers(ctx: PlanContext, node: NodeFacts) -> tuple[str, ...]:
     """Return the names of this run's isolated containers that exist on the node."""
-    return tuple(c.name for c in node.containers if c.role is Role.QUARANTINE and c.created_by_run == ctx.run)
+    return tuple(c.name for c in node.containers if c.role is Role.ISOLATED and c.created_by_run == ctx.run)

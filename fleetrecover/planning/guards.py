@@ -73,7 +73,7 @@ def foreseen_refusal_finding(survey: Survey, steps: Sequence[s.Step]) -> Finding
 
 
 def _step_refusal_findings(survey: Survey, step: s.Step) -> Iterator[Finding]:
-    if isinstance(step, s.KeepData | s.KeepElsewhere | s.PutDataBack):
+    if isinstance(step, s.BackUpData | s.KeepElsewhere | s.PutDataBack):
         node = survey.node(step.node)
         if node.has_member_data or isinstance(step, s.PutDataBack):
             yield from data_move_findings(survey, node)

@@ -16,7 +16,7 @@ from fleetrecover.language.message import join_paragraphs, join_steps
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import why_data_is_unmovable
 from fleetrecover.planning.run_record import unused_discard_dir_name
-from fleetrecover.steps import KeepData, Step
+from fleetrecover.steps import BackUpData, Step
 
 
 def plan_left_out_backups(ctx: PlanContext) -> dict[str, list[Step]]:
@@ -33,7 +33,7 @@ def plan_left_out_backups(ctx: PlanContext) -> dict[str, list[Step]]:
         # `undo` returns the original, so data that has appeared since the run began must not take that name.
         is_later = run_dir is not None and (run_dir.original or run_dir.no_data)
         part = unused_discard_dir_name(ctx, node) if is_later else "original"
-        lanes[node.name] = [KeepData(*ctx.step_location(node), part=part)]
+        lanes[node.name] = [BackUpData(*ctx.step_location(node), part=part)]
     return lanes
 
 

@@ -14,7 +14,7 @@ from fleetrecover.facts import NodeFacts, RunDir
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
-from fleetrecover.steps import StartNeighbours, Step, StopNeighbours
+from fleetrecover.steps import StartDependents, Step, StopDependents
 from fleetrecover.survivor.choice import Choice, ProofKind
 
 
@@ -88,8 +88,8 @@ def plan_client_restarts(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     if ctx.revision is None or ctx.revision.action is not RevisionAction.RESTART or not names:
         return []
     return [
-        StopNeighbours(*ctx.step_location(node), names=names),
-        StartNeighbours(*ctx.step_location(node), names=names),
+        StopDependents(*ctx.step_location(node), names=names),
+        StartDependents(*ctx.step_location(node), names=names),
     ]
 
 

@@ -102,7 +102,7 @@ def plan_open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> li
         same = same and manifest.unverified <= run_dir.manifest.unverified
         if not grown and (same or ctx.remedy is not Remedy.RESET):
             return []
-    return [OpenRun(*ctx.step_location(node), pin=manifest, containers=theirs)]
+    return [OpenRun(*ctx.step_location(node), manifest=manifest, containers=theirs)]
 
 
 def plan_close_stale_runs(ctx: PlanContext, node: NodeFacts) -> list[Step]:

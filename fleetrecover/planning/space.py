@@ -133,7 +133,7 @@ def work_dir_backup_step(
         # The run keeps the directory that it began with: the backup there may be complete already.
         work = posixpath.dirname(posixpath.dirname(run_dir.elsewhere))
         return KeepElsewhere(
-            node.name, paths, data, work=work, need=size, quarantine=isolated_container_names(ctx, node)
+            node.name, paths, data, work=work, need=size, isolated_containers=isolated_container_names(ctx, node)
         )
     assert ctx.work_dir is not None
     where = _("--work-dir {path} on {node}", path=ctx.work_dir.path, node=node.name)
@@ -180,7 +180,12 @@ def work_dir_backup_step(
             ),
         )
     return KeepElsewhere(
-        node.name, paths, data, work=ctx.work_dir.real, need=size, quarantine=isolated_container_names(ctx, node)
+        node.name,
+        paths,
+        data,
+        work=ctx.work_dir.real,
+        need=size,
+        isolated_containers=isolated_container_names(ctx, node),
     )
 
 

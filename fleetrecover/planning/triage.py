@@ -180,8 +180,8 @@ def _list_next_steps(survey: Survey, diagnosis: Diagnosis, blocker: Finding | No
         # The planner refuses with the words of a finding, and hosts with the same obstacle share one step.
         merged, *obstacles = merge_advice([blocker, *obstacles])
         way_out = merged.advice
-    elif cure := next(filter(offers_restore, obstacles), None):  # `recover` would only meet that obstacle again
-        way_out, obstacles = cure.advice, [each for each in obstacles if each is not cure]
+    elif hint := next(filter(offers_restore, obstacles), None):  # `recover` would only meet that obstacle again
+        way_out, obstacles = hint.advice, [each for each in obstacles if each is not hint]
     elif diagnosis.remedy not in (Remedy.NONE, Remedy.BLOCKED):
         way_out = join_paragraphs([describe_recover_step(diagnosis), _offer_undo(survey, diagnosis)])
     elif way_out := _describe_way_back(survey, diagnosis):

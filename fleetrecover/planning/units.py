@@ -25,7 +25,7 @@ from fleetrecover.runtime import recreates_container
 from fleetrecover.steps import FenceTarget
 
 TOUCHING = (
-    *(s.Preserve, s.Fence, s.KeepData, s.KeepElsewhere, s.Adopt, s.AdoptSeed, s.AdoptRestored),
+    *(s.Preserve, s.Fence, s.BackUpData, s.KeepElsewhere, s.InstallCopy, s.InstallSeed, s.InstallRestored),
     *(s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join),
 )
 """The steps that a running unit would interfere with."""

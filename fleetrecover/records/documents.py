@@ -358,7 +358,7 @@ def stages_document(survey: Survey, stages: Sequence[Stage]) -> dict[str, Any]:
                 "title": part.title,
                 "steps": [
                     {
-                        "step": type(step).__name__,
+                        "step": step.code,
                         "node": step.node,
                         "title": explained.title,
                         "commands": list(explained.commands),

@@ -50,7 +50,7 @@ class RecoveryReport:
     survivor: Choice | None
     revision_before: int | None
     revision_after: int
-    judgement: Verification | None
+    verification: Verification | None
     seconds_to_writable: float | None
     seconds_to_whole: float | None
     outcomes: tuple[StepResult, ...] = ()
@@ -76,11 +76,6 @@ class RecoveryReport:
     after_undelete: str = field(default="", kw_only=True)  # what is left of `next` once its `undelete` has run
     commented_hosts: str = field(default="", kw_only=True)  # names the hosts that are only a comment in the inventory
     cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # how to delete the backups; empty if not yet possible
-
-    @property
-    def verification(self) -> Verification | None:
-        """The result of the final verification; None if there was none."""
-        return self.judgement
 
     @property
     def leaves_backups(self) -> bool:

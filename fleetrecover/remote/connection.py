@@ -140,7 +140,7 @@ class SshTransport(Carrier):
     ) -> Result:
         target = self._settings.resolve_target(host)
         argv = build_ssh_argv(self._client, target, target.connect_timeout, *shell.words)
-        wire = start_ssh_shell(argv, shell, target, self._credentials, 2 * target.login_timeout + shell.patience)
+        wire = start_ssh_shell(argv, shell, target, self._credentials, 2 * target.login_timeout + shell.timeout)
         try:
             results = self._build_conversation(host, target, wire, [command], shell, streams).run()
             wire.finish()
@@ -203,7 +203,7 @@ class SshTransport(Carrier):
             commands=commands,
             shell=shell,
             user=target.user,
-            start_limit=target.session_timeout + shell.patience,
+            start_limit=target.session_timeout + shell.timeout,
             stretch=target.timeout_factor,
             **streams,
         )

@@ -206,7 +206,7 @@ class OpenSshTransport(Carrier):
                     commands=commands,
                     shell=shell,
                     user=target.user,
-                    start_limit=target.session_timeout + shell.patience,
+                    start_limit=target.session_timeout + shell.timeout,
                     stretch=target.timeout_factor,
                     fresh=not wire.used,
                     keep=reuse_session,
@@ -258,7 +258,7 @@ class OpenSshTransport(Carrier):
         while True:
             socket = master.ensure_connected()
             argv = build_session_argv(self._client, master.target, socket, *shell.words)
-            limit = master.target.session_timeout + shell.patience
+            limit = master.target.session_timeout + shell.timeout
             record_connection_stage(host.name, Reach.LOGIN)
             try:
                 return start_ssh_shell(argv, shell, master.target, self._credentials, limit)

@@ -24,16 +24,16 @@ from fleetrecover.runtime import uses_systemd_unit
 from fleetrecover.steps import (
     ROLLING,
     AddMember,
-    AdoptSeed,
+    BackUpData,
     EnsureImage,
     Fence,
-    KeepData,
+    InstallSeed,
     Promote,
     ReleaseUnit,
     RemoveMember,
     StartOriginal,
     Step,
-    StopNeighbours,
+    StopDependents,
     StopUnit,
     UpdateMember,
 )
@@ -149,7 +149,7 @@ def _describe_plan_goal(plan: Plan) -> str:
     if plan.resumed:
         return _("resume the unfinished run")
     if plan.method is not None and plan.method.name == RESEED:
-        hosts = sorted({step.node for step in plan.steps if isinstance(step, AdoptSeed)})
+        hosts = sorted({step.node for step in plan.steps if isinstance(step, InstallSeed)})
         if hosts == [plan.survivor]:
             return _("make {survivor} a one-member cluster", survivor=plan.survivor)
         return _(
@@ -223,7 +223,7 @@ def _describe_write_pauses(survey: Survey, steps: Sequence[Step]) -> list[str]:
 
 def _describe_rollback(plan: Plan) -> str:
     if not plan.undoable and plan.remedy is Remedy.REPAIR:
-        if not any(isinstance(step, AddMember | KeepData | RemoveMember) for step in plan.steps):
+        if not any(isinstance(step, AddMember | BackUpData | RemoveMember) for step in plan.steps):
             updates_urls = any(isinstance(step, UpdateMember) for step in plan.steps)
             return _("not possible, but only peer URLs change") if updates_urls else _("not needed")
         if plan.lost_objects is not None and plan.lost_objects.backed_up:
@@ -242,7 +242,7 @@ def describe_downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> st
     touched = [node for node in survey.nodes if node.name in fenced]
     stops_service = any(node.is_healthy or node.runs_with_old_ca for node in touched)
     serving = [node.name for node in touched if node.is_healthy or node.running_containers] if stops_service else []
-    dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names} - {ROLLING})
+    dependents = sorted({name for step in steps if isinstance(step, StopDependents) for name in step.names} - {ROLLING})
     stopped = [_("etcd is stopped on {serving}", serving=_format_names_or_count(serving, "host"))] if serving else []
     if dependents:  # An undo's plan names them whether they exist or not.
         names = (

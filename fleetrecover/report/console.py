@@ -72,7 +72,7 @@ def print_survey_table(out: Console, survey: Survey, *, full: bool, narrow: bool
         Row(_build_survey_row(survey, node), note=_describe_node_details(survey, node) if full else "")
         for node in survey.nodes
     ]
-    nouns = {runtime_of(survey.fleet, host).hand.noun for host in survey.fleet.hosts}
+    nouns = {runtime_of(survey.fleet, host).manual_commands.noun for host in survey.fleet.hosts}
     runs = nouns.pop() if len(nouns) == 1 else _("container")
     columns = [replace(each, title=runs) if each.title == "container" else each for each in _COLUMNS]
     print_table(out, [replace(each, droppable=True) for each in columns] if narrow else columns, rows)

@@ -122,7 +122,7 @@ class LinedEvents:
 
     def step_begins(self, step: Step) -> None:
         """Write and forward the start of a step."""
-        self._lines.write("step-begin", run=step.paths.run, node=step.node, step=type(step).__name__)
+        self._lines.write("step-begin", run=step.paths.run, node=step.node, step=step.code)
         self._onlooker.step_begins(step)
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:

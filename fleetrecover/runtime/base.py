@@ -161,7 +161,7 @@ class Definitions(Protocol):
         """Return the definition's etcd settings. Raises Unsupported for a command that cannot be rewritten."""
         ...
 
-    def quarantined(
+    def isolated(
         self,
         definition: Definition,
         *,
@@ -231,7 +231,7 @@ class Definitions(Protocol):
         """Raise Refused unless the definition has no network and no autostart."""
         ...
 
-    def check_quarantine(self, definition: Definition) -> None:
+    def check_isolation(self, definition: Definition) -> None:
         """Raise Refused if the definition has --force-new-cluster and is not isolated."""
         ...
 
@@ -283,15 +283,15 @@ class Images(Protocol):
 class Dependents(Protocol):
     """Controls the instances that depend on etcd on the same node, such as the API server."""
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
+    def dependents(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Return a probe for the state of those named instances that exist."""
         ...
 
-    def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
+    def stop_dependents(self, paths: RunPaths, names: Sequence[str]) -> Action:
         """Return the action that stops them and records which were running."""
         ...
 
-    def start_neighbours(self, names: Sequence[str]) -> Action:
+    def start_dependents(self, names: Sequence[str]) -> Action:
         """Return the action that starts them in the given order."""
         ...
 
@@ -392,7 +392,7 @@ class Instances(Protocol):
         """Return a script that does the same as `exec` for a read-only query, in the fastest way available."""
         ...
 
-    def ctl(self, instance: Container) -> Etcdctl:
+    def etcdctl(self, instance: Container) -> Etcdctl:
         """Return the etcdctl client for an instance."""
         ...
 
@@ -400,7 +400,7 @@ class Instances(Protocol):
         """Return the etcdctl client for an instance that is started from this definition under this name."""
         ...
 
-    def quiet(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[str]:
         """Return script lines that exit with STILL_RUNNING if anything is running that may write below `data` or `wal`."""
         ...
 
@@ -427,10 +427,10 @@ class Instances(Protocol):
         """Return the action that starts the node's own instance with its original name, autostart and definition."""
         ...
 
-    def offer(self, identity: str, name: str, patience: int) -> Action | None:
+    def offer(self, identity: str, name: str, timeout: int) -> Action | None:
         """Return the action that hands the instance to the program that starts it, or None if there is no such program.
 
-        The action prints WAITING unless the instance starts within `patience` seconds.
+        The action prints WAITING unless the instance starts within `timeout` seconds.
         """
         ...
 
@@ -493,7 +493,7 @@ class Runtime(Instances, Definitions, Images, Dependents, Restoring, Protocol):
         ...
 
     @property
-    def hand(self) -> ManualCommands:
+    def manual_commands(self) -> ManualCommands:
         """The commands to suggest to the operator."""
         ...
 

@@ -39,7 +39,7 @@ class ContainerDefinitions:
         """Return the definition's etcd settings."""
         return EtcdConfig.from_spec(require_container_spec(definition))
 
-    def quarantined(
+    def isolated(
         self,
         definition: Definition,
         *,
@@ -51,7 +51,7 @@ class ContainerDefinitions:
         extra: Mapping[str, str] | None = None,
     ) -> Definition:
         """Derive a container for a copy of the data, without a network or restart policy."""
-        labels = {RUN_LABEL: run, ROLE_LABEL: Role.QUARANTINE.value}
+        labels = {RUN_LABEL: run, ROLE_LABEL: Role.ISOLATED.value}
         return rewrite.derive_isolated_container(
             require_container_spec(definition),
             name=name,
@@ -141,7 +141,7 @@ class ContainerDefinitions:
         """Raise Refused unless the container has no network and no restart policy."""
         rewrite.require_isolated_container(require_container_spec(definition))
 
-    def check_quarantine(self, definition: Definition) -> None:
+    def check_isolation(self, definition: Definition) -> None:
         """Raise Refused if the container has --force-new-cluster and is not isolated."""
         rewrite.require_isolated_if_forced(require_container_spec(definition))
 

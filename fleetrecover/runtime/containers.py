@@ -146,7 +146,7 @@ class Containers(ContainerDefinitions):
         return "podman" if posixpath.basename(self.cli).startswith("podman") else "docker"
 
     @property
-    def hand(self) -> ContainerManualCommands:
+    def manual_commands(self) -> ContainerManualCommands:
         """The commands to suggest to the operator."""
         return ContainerManualCommands(self.cli)
 
@@ -202,7 +202,7 @@ class Containers(ContainerDefinitions):
         """Probe an image's id, which is None if the node lacks the image."""
         return containers.read_image_id(self.cli, reference)
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
+    def dependents(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Probe the state of the named dependent containers."""
         return inspect_dependents(self.cli, names)
 
@@ -229,13 +229,13 @@ class Containers(ContainerDefinitions):
             self.cli, name, environment, words, join(self.exec(name, environment, words))
         )
 
-    def ctl(self, instance: Container) -> Etcdctl:
+    def etcdctl(self, instance: Container) -> Etcdctl:
         """Return the etcdctl client for a container."""
         return Etcdctl(self, instance.id, instance.endpoint, instance.tls)
 
     # --- actions ---
 
-    def quiet(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[str]:
         """Return script lines that exit with STILL_RUNNING if a running container may write there."""
         return containers.refuse_data_in_use(self.cli, data, wal)
 
@@ -276,7 +276,7 @@ class Containers(ContainerDefinitions):
         """Start the node's own container with its original name and restart policy."""
         return containers.start_original_container(self.cli, identity, name, policy)
 
-    def offer(self, identity: str, name: str, patience: int) -> Action | None:
+    def offer(self, identity: str, name: str, timeout: int) -> Action | None:
         """Return None, because the engine starts a container at once."""
         return None
 
@@ -332,11 +332,11 @@ class Containers(ContainerDefinitions):
         """Load an image from standard input."""
         return containers.load_image(self.cli, reference, image_id)
 
-    def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
+    def stop_dependents(self, paths: RunPaths, names: Sequence[str]) -> Action:
         """Stop the dependent containers, and record which were running."""
         return stop_dependent_containers(self.cli, paths, names)
 
-    def start_neighbours(self, names: Sequence[str]) -> Action:
+    def start_dependents(self, names: Sequence[str]) -> Action:
         """Start the dependent containers in the given order."""
         return start_dependent_containers(self.cli, names)
 

@@ -127,7 +127,7 @@ def _infer_members(
     has_peers = any(routable_peer_urls(one) for instances in found.values() for one in instances)
 
     def may_be_member(one: Container, host: str) -> bool:
-        if one.created_for_role is Role.QUARANTINE or is_non_static_pod(one):
+        if one.created_for_role is Role.ISOLATED or is_non_static_pod(one):
             return False
         if wanted[host] != DEFAULT_NAME:
             # A digit can be all that tells two clusters apart. test_a_configured_name_does_not_match_other_digits

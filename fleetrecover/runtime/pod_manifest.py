@@ -73,7 +73,7 @@ def spec_from_manifest(pod: Mapping[str, Any], name: str, restart: str) -> Conta
     labels = {str(key): str(value) for key, value in (meta.get("labels") or {}).items()}
     user = {**(spec.get("securityContext") or {}), **(own.get("securityContext") or {})}
     who = [str(user[key]) for key in ("runAsUser", "runAsGroup") if user.get(key) is not None]
-    isolated = labels.get(ROLE_LABEL) == Role.QUARANTINE.value
+    isolated = labels.get(ROLE_LABEL) == Role.ISOLATED.value
     kept = {key: value for key, value in own.items() if key not in _OWN}
     rest = {**pod, "spec": {**spec, "containers": [kept]}}
     return ContainerSpec(

@@ -97,7 +97,7 @@ def manual_commands_of(fleet: Fleet, node: NodeFacts) -> ManualCommands:
     rt = runtime_of(fleet, node.host)
     if isinstance(rt, StaticPods):
         return PodManualCommands(on_docker=(node.cli_version or "").startswith(DOCKER))
-    return rt.hand
+    return rt.manual_commands
 
 
 def passwords_of_definition(definition: Definition) -> set[str]:

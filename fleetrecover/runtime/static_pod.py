@@ -44,7 +44,7 @@ from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import with_facts_from_spec
 from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
 
-_OURS = (Role.QUARANTINE.value, Role.JOINING.value)
+_OURS = (Role.ISOLATED.value, Role.JOINING.value)
 _IN = f"{MANIFESTS}/"
 _ASIDE = f"{MANIFESTS}.fleetrecover/"
 _ON_DOCKER = "--filter name=k8s_etcd_etcd- --filter label=io.kubernetes.pod.namespace=kube-system"
@@ -168,7 +168,7 @@ class StaticPods(ContainerDefinitions):
     grace: int = field(default=STOP_GRACE, kw_only=True)
 
     @property
-    def hand(self) -> PodManualCommands:
+    def manual_commands(self) -> PodManualCommands:
         """The commands to suggest to the operator."""
         return PodManualCommands()
 
@@ -256,14 +256,14 @@ class StaticPods(ContainerDefinitions):
         """Return `exec` as a script."""
         return join(self.exec(name, environment, words))
 
-    def ctl(self, instance: Container) -> Etcdctl:
+    def etcdctl(self, instance: Container) -> Etcdctl:
         """Return the etcdctl client for an instance."""
         name = instance.name if instance.labels.get(ROLE_LABEL) in _OURS else pods.OWN
         return Etcdctl(self, name, instance.endpoint, instance.tls)
 
     # --- actions ---
 
-    def quiet(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[str]:
         """Return script lines that exit with STILL_RUNNING if an etcd is running on that data."""
         return pods.refuse_etcd_using_data(data, wal)
 
@@ -303,9 +303,9 @@ class StaticPods(ContainerDefinitions):
         """Move the node's own manifest back, unchanged."""
         return pods.activate_manifest(identity, name, start=True)
 
-    def offer(self, identity: str, name: str, patience: int) -> Action | None:
+    def offer(self, identity: str, name: str, timeout: int) -> Action | None:
         """Give the manifest to the kubelet."""
-        return pods.offer_manifest(identity, name, patience)
+        return pods.offer_manifest(identity, name, timeout)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Restore the manifest's location and the kubelet's state."""
@@ -369,7 +369,7 @@ class StaticPods(ContainerDefinitions):
 
     # --- definitions ---
 
-    def quarantined(
+    def isolated(
         self,
         definition: Definition,
         *,
@@ -383,7 +383,7 @@ class StaticPods(ContainerDefinitions):
         """Derive a definition for a copy of the data. It runs as root, so a reset requires that etcd does too."""
         if force:
             _require_root_user(require_container_spec(definition))
-        made = super().quarantined(definition, name=name, data=data, wal=wal, run=run, force=force, extra=extra)
+        made = super().isolated(definition, name=name, data=data, wal=wal, run=run, force=force, extra=extra)
         return replace(require_container_spec(made), user="")
 
     def plain(self, definition: Definition, *, name: str, run: str, role: Role) -> Definition:
@@ -425,7 +425,7 @@ class StaticPods(ContainerDefinitions):
 
     # --- dependents and snapshots ---
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
+    def dependents(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Probe the named static pods. They count as running, because the kubelet restarts any that exits."""
         probe = pods.list_active_static_pods(names)
         return Probe(
@@ -433,11 +433,11 @@ class StaticPods(ContainerDefinitions):
             lambda result: tuple(Dependent(n, n, "running", "always", "", 0) for n in probe.meaning(result)),
         )
 
-    def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
+    def stop_dependents(self, paths: RunPaths, names: Sequence[str]) -> Action:
         """Record the static pods to restart. Their manifests stay in place."""
         return pods.record_running_dependents(paths, names)
 
-    def start_neighbours(self, names: Sequence[str]) -> Action:
+    def start_dependents(self, names: Sequence[str]) -> Action:
         """Restart the static pods and the kubelet."""
         return pods.restart_dependents(names)
 
@@ -467,7 +467,7 @@ class StaticPods(ContainerDefinitions):
             name=name,
             entrypoint=("etcd", *trial_etcd_flags(TRIAL_MOUNT, environment)),
             env=tuple(environment),
-            labels=((RUN_LABEL, paths.run), (ROLE_LABEL, Role.QUARANTINE.value)),
+            labels=((RUN_LABEL, paths.run), (ROLE_LABEL, Role.ISOLATED.value)),
             annotations=((pod_manifest.REST, pod_manifest.BARE),),
             restart="no",
             network="none",

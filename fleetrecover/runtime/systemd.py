@@ -149,7 +149,7 @@ class Systemd(ServiceDefinitions):
         return "systemctl"
 
     @property
-    def hand(self) -> ServiceManualCommands:
+    def manual_commands(self) -> ServiceManualCommands:
         """The commands to suggest to the operator."""
         return ServiceManualCommands()
 
@@ -233,7 +233,7 @@ class Systemd(ServiceDefinitions):
         """Probe for the binary in that version. The value is `reference` if it is installed."""
         return programs.probe_etcd_binary(reference)
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
+    def dependents(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Probe the state of the named dependents that are services on the host."""
         return services.read_dependent_services(names)
 
@@ -261,7 +261,7 @@ class Systemd(ServiceDefinitions):
         """Return `exec` as a script."""
         return join(self.exec(name, environment, words))
 
-    def ctl(self, instance: Container) -> Etcdctl:
+    def etcdctl(self, instance: Container) -> Etcdctl:
         """Return the etcdctl client for a service."""
         return Etcdctl(self, instance.id, instance.endpoint, instance.tls)
 
@@ -273,7 +273,7 @@ class Systemd(ServiceDefinitions):
 
     # --- actions ---
 
-    def quiet(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[str]:
         """Return script lines that exit with STILL_RUNNING if a process has a file open there."""
         return services.refuse_open_data_files(data, wal)
 
@@ -301,7 +301,7 @@ class Systemd(ServiceDefinitions):
         """Unblock and start the node's own unit. Fencing never disabled it, so it need not be enabled."""
         return services.restore_and_start_service(identity, name, data=data)
 
-    def offer(self, identity: str, name: str, patience: int) -> Action | None:
+    def offer(self, identity: str, name: str, timeout: int) -> Action | None:
         """Return None, because systemd starts a unit at once."""
         return None
 
@@ -361,11 +361,11 @@ class Systemd(ServiceDefinitions):
         """Unpack etcd's binaries to the paths that they had on the source host."""
         return programs.import_etcd_binaries(reference)
 
-    def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
+    def stop_dependents(self, paths: RunPaths, names: Sequence[str]) -> Action:
         """Stop the dependent services, and record which were running."""
         return services.stop_dependent_services(paths, names)
 
-    def start_neighbours(self, names: Sequence[str]) -> Action:
+    def start_dependents(self, names: Sequence[str]) -> Action:
         """Start the dependent services in the given order."""
         return services.start_dependent_services(names)
 
@@ -389,7 +389,7 @@ class Systemd(ServiceDefinitions):
         program = re.sub(r":v[0-9.]+$", "", image)
         argv = (program, *trial_etcd_flags(paths.path_of("trial"), environment))
         env = tuple(sorted((key, value) for key, _, value in (entry.partition("=") for entry in environment)))
-        spec = UnitSpec(name, argv, env, isolated=True, run=paths.run, role=Role.QUARANTINE.value)
+        spec = UnitSpec(name, argv, env, isolated=True, run=paths.run, role=Role.ISOLATED.value)
         return self.launch(spec, name)
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:

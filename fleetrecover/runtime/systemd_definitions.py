@@ -36,7 +36,7 @@ class ServiceDefinitions:
         """Return the definition's etcd settings."""
         return EtcdConfig.from_spec(require_unit_spec(definition))
 
-    def quarantined(
+    def isolated(
         self,
         definition: Definition,
         *,
@@ -48,7 +48,7 @@ class ServiceDefinitions:
         extra: Mapping[str, str] | None = None,
     ) -> Definition:
         """Derive a service for a copy of the data, with a private network."""
-        spec, role = require_unit_spec(definition), Role.QUARANTINE.value
+        spec, role = require_unit_spec(definition), Role.ISOLATED.value
         return rewrite.derive_isolated_unit(
             spec, name=name, data=data, wal=wal, run=run, role=role, force=force, extra=extra
         )
@@ -126,7 +126,7 @@ class ServiceDefinitions:
         """Raise Refused unless the service has a private network and no autostart."""
         rewrite.require_isolated_unit(require_unit_spec(definition))
 
-    def check_quarantine(self, definition: Definition) -> None:
+    def check_isolation(self, definition: Definition) -> None:
         """Raise Refused if the service has --force-new-cluster and is not isolated."""
         if has_force_new_cluster(unit_to_container_spec(require_unit_spec(definition))):
             self.check_isolated(definition)

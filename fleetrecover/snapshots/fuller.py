@@ -66,7 +66,7 @@ def _query_member_revision(survey: Survey, transport: Transport, node: NodeFacts
     assert running is not None
     return (
         NodeReader(node.host, transport)
-        .read(runtime_of(survey.fleet, node.host).ctl(running).query_status())
+        .read(runtime_of(survey.fleet, node.host).etcdctl(running).query_status())
         .header.revision
     )
 

@@ -299,7 +299,9 @@ def take_and_download_snapshot(
     container = find_running_etcd(fleet, node)
     if container is None or node.status is None:
         raise Refused(_("{node}: its etcd is not running", node=node.name))
-    ctl = replace(runtime_of(fleet, node.host).ctl(container), anonymous=not node.is_healthy)  # a login needs quorum
+    ctl = replace(
+        runtime_of(fleet, node.host).etcdctl(container), anonymous=not node.is_healthy
+    )  # a login needs quorum
     work = posixpath.join(fleet.etcd.snapshots, f".fleetrecover-{name}")
     need = node.status.db_size
     if container.config is not None and container.config.data_dir and container.data_path:

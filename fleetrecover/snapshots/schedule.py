@@ -172,7 +172,7 @@ def _require_root_role(survey: Survey, transport: Transport) -> None:
 
     def is_denied(host: Host) -> bool:
         # Like a snapshot, this needs the root role. Any other failure shows in the first snapshot.
-        query = runtime_of(survey.fleet, host).ctl(running[host]).build_query("user-list", ["user", "list"])
+        query = runtime_of(survey.fleet, host).etcdctl(running[host]).build_query("user-list", ["user", "list"])
         [result] = transport.batch(host, [query])
         return is_denial(result.error_text)
 
@@ -190,7 +190,11 @@ def install_node_schedule(
     """Install the schedule on one node, take a snapshot with it, and return the scheduler that runs it. Raises CommandFailed."""
     own = own_container_in_fleet(fleet, node)
     if own is None or own.config is None or not own.config.data_dir or not own.data_path:
-        why = own.spec_problem if own else _("there is no etcd {noun}", noun=runtime_of(fleet, node.host).hand.noun)
+        why = (
+            own.spec_problem
+            if own
+            else _("there is no etcd {noun}", noun=runtime_of(fleet, node.host).manual_commands.noun)
+        )
         raise CommandFailed(
             node.name,
             _("no schedule: its etcd's data directory is not on the host ({reason})", reason=why),
@@ -199,7 +203,7 @@ def install_node_schedule(
     file = ".fleetrecover-scheduled"
     inside, outside = posixpath.join(own.config.data_dir, file), posixpath.join(own.data_path, file)
     rt = runtime_of(fleet, node.host)
-    ctl = rt.ctl(own)
+    ctl = rt.etcdctl(own)
     script = rt.schedule_script(ctl, own.original_name, inside, outside, paths, settings)
     scheduler = NodeReader(node.host, transport).read(rt.scheduler())
     db_size = node.status.db_size if node.status is not None else 0
@@ -252,7 +256,7 @@ def query_schedule_statuses(
     probe = read_schedule_status(paths)
 
     def query_host(host: Host) -> ScheduleRow:
-        reader, around = NodeReader(host, transport), runtime_of(fleet, host).neighbours([ROLLING])
+        reader, around = NodeReader(host, transport), runtime_of(fleet, host).dependents([ROLLING])
         results = reader.run_batch([probe, around])
         try:
             status = _follow_scheduler_entry(reader, paths, reader.parse(probe, results[0]))

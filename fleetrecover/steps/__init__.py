@@ -24,20 +24,20 @@ from fleetrecover.steps.containers import (
     StartRebuilt,
 )
 from fleetrecover.steps.data import (
-    Adopt,
+    BackUpData,
     CopyData,
-    KeepData,
+    InstallCopy,
     KeepElsewhere,
     ProbeReflink,
     PutDataBack,
-    Quarantine,
     RaiseCommit,
+    ResetInIsolation,
     remove_isolated_actions,
 )
-from fleetrecover.steps.dependents import ROLLING, StartDelayed, StartNeighbours, StartStopped, StopNeighbours
-from fleetrecover.steps.distributions import KeepServerFiles, Rejoin
+from fleetrecover.steps.dependents import ROLLING, StartDelayed, StartDependents, StartStopped, StopDependents
+from fleetrecover.steps.distributions import BackUpServerFiles, Rejoin
 from fleetrecover.steps.members import AddMember, DisarmAlarm, FreeSpace, Join, Promote, RemoveMember, UpdateMember
-from fleetrecover.steps.reseed import AdoptSeed, BootSeed, ProveSeed, SeedData
+from fleetrecover.steps.reseed import BootSeed, InstallSeed, ProveSeed, SeedData
 from fleetrecover.steps.runs import (
     BeginStop,
     BeginUndo,
@@ -51,7 +51,7 @@ from fleetrecover.steps.runs import (
 )
 from fleetrecover.steps.salvage import AssemblePair
 from fleetrecover.steps.snapshots import (
-    AdoptRestored,
+    InstallRestored,
     NoteRestore,
     RestoreData,
     SendSnapshot,
@@ -65,12 +65,11 @@ __all__ = [
     "ROLLING",
     "ActionStep",
     "AddMember",
-    "Adopt",
-    "AdoptRestored",
-    "AdoptSeed",
     "AssemblePair",
     "AwaitApiServer",
     "AwaitQuorum",
+    "BackUpData",
+    "BackUpServerFiles",
     "BeginStop",
     "BeginUndo",
     "BootSeed",
@@ -89,11 +88,12 @@ __all__ = [
     "GiveNameBack",
     "HoldUnit",
     "InstallCertificates",
+    "InstallCopy",
+    "InstallRestored",
+    "InstallSeed",
     "IsolatedCopy",
     "Join",
-    "KeepData",
     "KeepElsewhere",
-    "KeepServerFiles",
     "MarkUndone",
     "NoteRestore",
     "OpenRun",
@@ -104,7 +104,6 @@ __all__ = [
     "ProveSeed",
     "PutContainerBack",
     "PutDataBack",
-    "Quarantine",
     "RaiseCommit",
     "RaiseForUndo",
     "Rejoin",
@@ -116,6 +115,7 @@ __all__ = [
     "RemoveRun",
     "RemoveStaged",
     "Reopen",
+    "ResetInIsolation",
     "RestoreAndBump",
     "RestoreData",
     "RestorePolicy",
@@ -123,13 +123,13 @@ __all__ = [
     "SendSnapshot",
     "Stage",
     "StartDelayed",
-    "StartNeighbours",
+    "StartDependents",
     "StartNew",
     "StartOriginal",
     "StartRebuilt",
     "StartStopped",
     "Step",
-    "StopNeighbours",
+    "StopDependents",
     "StopUnit",
     "TrialBoot",
     "UpdateMember",

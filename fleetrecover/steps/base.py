@@ -47,11 +47,13 @@ class Explained:
 class Step:
     """One operation on one node. `paths` are the run's paths there, and `data` is the real path of the data directory."""
 
+    code: ClassVar[str]
+    """The step's name in journals, plans and `--json`. It is the name of the class, unless the class sets it."""
     words: ClassVar[str] = ""
-    """The name shown to the operator. The journal and `--json` use the class name."""
+    """The name shown to the operator."""
     tasks: ClassVar[tuple[str, ...]] = ()
     """The `fab` tasks that run this step; empty if only a full command does."""
-    patience: ClassVar[float] = 0.0
+    timeout: ClassVar[float] = 0.0
     """Seconds that the step may wait, in addition to its commands' timeouts."""
     moves: ClassVar[bool] = False
     """Whether the step transfers data, and so has no time limit while the transfer makes progress."""
@@ -60,13 +62,16 @@ class Step:
     paths: RunPaths
     data: str
 
+    def __init_subclass__(cls) -> None:
+        cls.code = vars(cls).get("code", cls.__name__)
+
     def explain(self, rt: Runtime) -> Explained:
         """Return the step's description and exact commands. `rt` is the runtime of its node."""
         raise NotImplementedError(f"{type(self).__name__} has no description")
 
     def longest_wait(self) -> float:
         """Return the seconds that this step may wait, in addition to its commands' timeouts."""
-        return self.patience
+        return self.timeout
 
 
 @dataclass(frozen=True)
@@ -156,4 +161,4 @@ def derived_definition_note(replacements: Sequence[str]) -> tuple[str, ...]:
 
 def reunite_wal_actions(step: Step, rt: Runtime) -> tuple[Action, ...]:
     """Return the action that reunites a separate WAL directory with its data, due before etcd starts or a run closes."""
-    return (actions.restore_separated_wal(rt.quiet, step.paths, step.data),) if step.paths.wal else ()
+    return (actions.restore_separated_wal(rt.in_use_guard, step.paths, step.data),) if step.paths.wal else ()

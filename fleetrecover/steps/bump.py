@@ -59,7 +59,7 @@ class BumpSeed(Step):
 
     The copy `applied` keeps its peers and therefore has no quorum in isolation: it applies its log, writes a `.snap` file, and
     does nothing else. It is then patched. The copy `reference` has removed its peers, so it can be asked for its keys, which
-    ProveSeed compares. `kept`, `part`, `end`, `need` and `quarantine` are as in BootSeed.
+    ProveSeed compares. `kept`, `part`, `end`, `need` and `isolated_containers` are as in BootSeed.
     """
 
     words: ClassVar[str] = _("apply the log and raise the revision")
@@ -72,7 +72,7 @@ class BumpSeed(Step):
     need: int
     bump: int
     part: str = "original"
-    quarantine: tuple[str, ...] = ()
+    isolated_containers: tuple[str, ...] = ()
 
     @property
     def seed(self) -> Seed:
@@ -103,7 +103,7 @@ class BumpSeed(Step):
             return self.create_dirs_action(copy).command.display_text, copied, rt.shown(copy.spec)
 
         commands = (
-            *(action.command.display_text for action in remove_isolated_actions(self, rt, self.quarantine)),
+            *(action.command.display_text for action in remove_isolated_actions(self, rt, self.isolated_containers)),
             *format_boot_commands(self.applied),
             *format_boot_commands(self.reference),
             bump.hash_unleased_keys(

@@ -149,7 +149,7 @@ class CheckFiles(Step, OwnAffair):
         "member-add",
         "join",
     )
-    patience: ClassVar[float] = limits.PEEK
+    timeout: ClassVar[float] = limits.PEEK
 
     files: tuple[str, ...]
     hint: str = ""
@@ -245,7 +245,7 @@ class StartRebuilt(Step):
 
     words: ClassVar[str] = _("start etcd without --force-new-cluster")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
-    patience: ClassVar[float] = limits.HEALTHY
+    timeout: ClassVar[float] = limits.HEALTHY
 
     spec: Definition
     name: str
@@ -268,7 +268,7 @@ class AwaitApiServer(Step):
     """Wait until the host's restarted API server is ready."""
 
     words: ClassVar[str] = _("wait for the API server")
-    patience: ClassVar[float] = limits.SERVER
+    timeout: ClassVar[float] = limits.SERVER
 
     def explain(self, rt: Runtime) -> Explained:
         return Explained(self.words, (), "", _("API server ready"), "")
@@ -284,7 +284,7 @@ class AwaitQuorum(Step):
 
     words: ClassVar[str] = _("wait for a leader")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
-    patience: ClassVar[float] = limits.HEALTHY
+    timeout: ClassVar[float] = limits.HEALTHY
 
     nodes: tuple[str, ...]
     else_reset: bool = True
@@ -321,7 +321,7 @@ class GiveNameBack(ActionStep):
     def explain(self, rt: Runtime) -> Explained:
         title = _(
             "rename {noun} {old_name} back to {name} while etcd keeps running",
-            noun=rt.hand.noun,
+            noun=rt.manual_commands.noun,
             old_name=self.was,
             name=self.name,
         )
@@ -371,7 +371,7 @@ class Reopen(Step):
 
     words: ClassVar[str] = _("check client access")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
-    patience: ClassVar[float] = limits.HEALTHY
+    timeout: ClassVar[float] = limits.HEALTHY
 
     spec: Definition
     name: str
@@ -511,7 +511,7 @@ class RestartHung(Step):
 
     words: ClassVar[str] = _("restart etcd if it hangs")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
-    patience: ClassVar[float] = limits.PEEK
+    timeout: ClassVar[float] = limits.PEEK
 
     name: str
 

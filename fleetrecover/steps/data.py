@@ -31,16 +31,17 @@ def format_bump_commands(step: Step, rt: Runtime, container: str, part: str, boo
 
 
 @dataclass(frozen=True)
-class KeepData(ActionStep):
+class BackUpData(ActionStep):
     """Move all of the node's data into the run's directory. `part` is original/, or discarded-N/ after a failed join."""
 
+    code: ClassVar[str] = "KeepData"
     words: ClassVar[str] = _("back up the data")
     tasks: ClassVar[tuple[str, ...]] = ("keep-data",)
 
     part: str = "original"
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (actions.move_data_to_backup(rt.quiet, self.paths, self.data, self.part),)
+        return (actions.move_data_to_backup(rt.in_use_guard, self.paths, self.data, self.part),)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(
@@ -85,11 +86,11 @@ class KeepElsewhere(ActionStep):
 
     work: str
     need: int
-    quarantine: tuple[str, ...] = ()
+    isolated_containers: tuple[str, ...] = ()
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        did = actions.back_up_to_work_dir(rt.quiet, self.paths, self.data, work_dir=self.work, need=self.need)
-        return (*remove_isolated_actions(self, rt, self.quarantine), did)
+        did = actions.back_up_to_work_dir(rt.in_use_guard, self.paths, self.data, work_dir=self.work, need=self.need)
+        return (*remove_isolated_actions(self, rt, self.isolated_containers), did)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(
@@ -120,14 +121,14 @@ class CopyData(ActionStep):
 
     need: int
     reflink: bool = False
-    quarantine: tuple[str, ...] = ()
+    isolated_containers: tuple[str, ...] = ()
     first_segment: str = ""
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         did = actions.make_working_copy(
             self.paths, self.data, need=self.need, reflink=self.reflink, first_segment=self.first_segment
         )
-        return (*remove_isolated_actions(self, rt, self.quarantine), did)
+        return (*remove_isolated_actions(self, rt, self.isolated_containers), did)
 
     def explain(self, rt: Runtime) -> Explained:
         enough = _("{need:,.0f} MB plus a margin is free", need=self.need / 1e6)
@@ -172,7 +173,7 @@ class RaiseCommit(Step):
 
 
 @dataclass(frozen=True)
-class Quarantine(Step):
+class ResetInIsolation(Step):
     """Reset the copy in a container without a network, query it, record the proof and stop it.
 
     With `bump`, the revision is raised by that much once the reset has applied the log. With `shrinks`, the database
@@ -180,9 +181,10 @@ class Quarantine(Step):
     `boots_once`, the bumped copy is not booted again: the final verification compares its hash instead.
     """
 
+    code: ClassVar[str] = "Quarantine"
     words: ClassVar[str] = _("reset the copy in isolation")
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
-    patience: ClassVar[float] = limits.ISOLATED_BOOT
+    timeout: ClassVar[float] = limits.ISOLATED_BOOT
 
     spec: Definition
     container: str
@@ -241,16 +243,17 @@ class Quarantine(Step):
 
 
 @dataclass(frozen=True)
-class Adopt(ActionStep):
+class InstallCopy(ActionStep):
     """Move the verified copy into the survivor's data directory."""
 
+    code: ClassVar[str] = "Adopt"
     words: ClassVar[str] = _("install the verified copy")
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
-    quarantine: tuple[str, ...] = ()
+    isolated_containers: tuple[str, ...] = ()
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         did = actions.install_verified_copy(self.paths, self.data)
-        return (*remove_isolated_actions(self, rt, self.quarantine), did)
+        return (*remove_isolated_actions(self, rt, self.isolated_containers), did)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(
@@ -273,10 +276,10 @@ class PutDataBack(ActionStep):
     server: str = ""  # the `server` directory of k3s or RKE2
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        files = (restore_bootstrap_files(rt.quiet, self.paths, self.data, self.server),) if self.server else ()
+        files = (restore_bootstrap_files(rt.in_use_guard, self.paths, self.data, self.server),) if self.server else ()
         return (
             *files,
-            actions.restore_original_data(rt.quiet, self.paths, self.data),
+            actions.restore_original_data(rt.in_use_guard, self.paths, self.data),
         )
 
     def explain(self, rt: Runtime) -> Explained:

@@ -16,16 +16,17 @@ ROLLING = "etcd-rolling-snapshots"
 
 
 @dataclass(frozen=True)
-class StopNeighbours(ActionStep):
+class StopDependents(ActionStep):
     """Stop the containers that depend on etcd, and record which of them were running."""
 
+    code: ClassVar[str] = "StopNeighbours"
     words: ClassVar[str] = _("stop etcd's dependents")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     names: tuple[str, ...]
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (rt.stop_neighbours(self.paths, self.names),)
+        return (rt.stop_dependents(self.paths, self.names),)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(
@@ -37,15 +38,16 @@ class StopNeighbours(ActionStep):
 
 
 @dataclass(frozen=True)
-class StartNeighbours(Step):
+class StartDependents(Step):
     """Start the containers that the run stopped, in order, and check that they stay up."""
 
+    code: ClassVar[str] = "StartNeighbours"
     words: ClassVar[str] = _("start etcd's dependents")
 
     names: tuple[str, ...]
 
     def explain(self, rt: Runtime) -> Explained:
-        did = [rt.start_neighbours(self.names)]
+        did = [rt.start_dependents(self.names)]
         return build_explanation(_("start etcd's dependents that the run stopped"), did, "", _("they stay up"))
 
 
@@ -58,7 +60,7 @@ class StartStopped(Step):
     names: tuple[str, ...]
 
     def explain(self, rt: Runtime) -> Explained:
-        command = rt.hand.start(f"<those of {', '.join(self.names)} that the run had stopped>")
+        command = rt.manual_commands.start(f"<those of {', '.join(self.names)} that the run had stopped>")
         return Explained(self.words, (command,), _("the run recorded which were running"), "", "", outline=(command,))
 
 

@@ -14,9 +14,10 @@ from fleetrecover.steps.base import ActionStep, Explained
 
 
 @dataclass(frozen=True)
-class KeepServerFiles(ActionStep):
+class BackUpServerFiles(ActionStep):
     """Back up the certificates and token of the cluster that a server has founded. `server` is their directory."""
 
+    code: ClassVar[str] = "KeepServerFiles"
     words: ClassVar[str] = _("back up the server's certificates")
     tasks: ClassVar[tuple[str, ...]] = ("keep-data",)
 
@@ -38,7 +39,7 @@ class Rejoin(ActionStep):
 
     words: ClassVar[str] = _("join and wait for the promotion")
     tasks: ClassVar[tuple[str, ...]] = ("join",)
-    patience: ClassVar[float] = limits.SERVER
+    timeout: ClassVar[float] = limits.SERVER
     alone: ClassVar[bool] = True
 
     leader: str

@@ -36,7 +36,7 @@ def step_display_name(step: s.Step | str) -> str:
 
 def find_step_class(name: str) -> type[s.Step] | None:
     """Return the step class of that name; None if there is none, as in a journal from another version."""
-    return next((kind for kind in list_step_classes() if kind.__name__ == name), None)
+    return next((kind for kind in list_step_classes() if kind.code == name), None)
 
 
 def is_waiting_step(name: str) -> bool:
@@ -46,7 +46,7 @@ def is_waiting_step(name: str) -> bool:
     (True, False)
     """
     kind = find_step_class(name)
-    return kind is not None and (kind.patience > 0 or kind.longest_wait is not s.Step.longest_wait)
+    return kind is not None and (kind.timeout > 0 or kind.longest_wait is not s.Step.longest_wait)
 
 
 def headline_and_explanation(step: s.Step, fleet: Fleet) -> tuple[str, s.Explained]:

@@ -31,7 +31,7 @@ class RemoveMember(Step):
 
     words: ClassVar[str] = _("remove the old member")
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
-    patience: ClassVar[float] = limits.MEMBER.total
+    timeout: ClassVar[float] = limits.MEMBER.total
 
     leader: str
     member_id: int
@@ -59,7 +59,7 @@ class UpdateMember(Step):
 
     words: ClassVar[str] = _("update the peer URL")
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
-    patience: ClassVar[float] = limits.MEMBER.total
+    timeout: ClassVar[float] = limits.MEMBER.total
 
     leader: str
     member_id: int
@@ -90,7 +90,7 @@ class DisarmAlarm(Step):
 
     words: ClassVar[str] = _("disarm the alarm")
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
-    patience: ClassVar[float] = limits.MEMBER.total
+    timeout: ClassVar[float] = limits.MEMBER.total
 
     def explain(self, rt: Runtime) -> Explained:
         request = "alarm disarm"
@@ -110,7 +110,7 @@ class FreeSpace(Step):
 
     words: ClassVar[str] = _("compact and defragment")
     tasks: ClassVar[tuple[str, ...]] = ("start",)
-    patience: ClassVar[float] = limits.DEFRAGMENT
+    timeout: ClassVar[float] = limits.DEFRAGMENT
 
     quota: int
     last: bool
@@ -133,7 +133,7 @@ class AddMember(Step):
 
     words: ClassVar[str] = _("add the member")
     tasks: ClassVar[tuple[str, ...]] = ("member-add",)
-    patience: ClassVar[float] = limits.MEMBER.total
+    timeout: ClassVar[float] = limits.MEMBER.total
 
     leader: str
     member_name: str
@@ -168,7 +168,7 @@ class Join(Step):
 
     words: ClassVar[str] = _("join")
     tasks: ClassVar[tuple[str, ...]] = ("join",)
-    patience: ClassVar[float] = limits.JOINED
+    timeout: ClassVar[float] = limits.JOINED
 
     leader: str
     spec: Definition
@@ -214,7 +214,7 @@ class Promote(Step):
 
     words: ClassVar[str] = _("promote the learner")
     tasks: ClassVar[tuple[str, ...]] = ("promote",)
-    patience: ClassVar[float] = limits.PROMOTE.total
+    timeout: ClassVar[float] = limits.PROMOTE.total
 
     leader: str
     peer_urls: tuple[str, ...]

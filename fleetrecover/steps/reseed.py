@@ -33,7 +33,7 @@ class SeedData(Step):
     """Stage the node's new data next to its old data: the survivor's database, and its WAL under this member's id.
 
     `source` is the survivor's host. The data is read from its backup, under the paths `kept`. `end` is the end of the
-    survivor's log, and `voters` are those of the new log. `quarantine` names containers that an interrupted run left on
+    survivor's log, and `voters` are those of the new log. `isolated_containers` names containers that an interrupted run left on
     a host other than the survivor's. `need` is in bytes. `owner` will own the data, and `mode` and `label` apply if the
     data directory must be created. `part` names the source under `kept`: the backup, or a copy that was staged from it.
     With a `route`, the data is sent from host to host instead of through the workstation.
@@ -51,7 +51,7 @@ class SeedData(Step):
     owner: str = ""
     mode: str = ""
     label: str = ""
-    quarantine: tuple[str, ...] = ()
+    isolated_containers: tuple[str, ...] = ()
     part: str = "original"
     route: PeerRoute | None = None
 
@@ -66,7 +66,7 @@ class SeedData(Step):
         commands = (
             *(
                 action.command.display_text
-                for action in (*remove_isolated_actions(self, rt, self.quarantine), self.create_dirs_action())
+                for action in (*remove_isolated_actions(self, rt, self.isolated_containers), self.create_dirs_action())
             ),
             *(action.command.display_text for action in direct),
             _(
@@ -115,7 +115,7 @@ class SeedData(Step):
 class BootSeed(Step):
     """Boot a copy of the survivor's new data without a network. `seed` describes its log, which has only that member.
 
-    `kept`, `part`, `end` and `need` are as in SeedData. `quarantine` names containers that an interrupted run may have
+    `kept`, `part`, `end` and `need` are as in SeedData. `isolated_containers` names containers that an interrupted run may have
     left. With `itself`, the data that will be installed is booted instead of a copy.
     """
 
@@ -128,7 +128,7 @@ class BootSeed(Step):
     seed: Seed
     end: Position
     need: int
-    quarantine: tuple[str, ...] = ()
+    isolated_containers: tuple[str, ...] = ()
     itself: bool = False
     part: str = "original"
 
@@ -144,7 +144,9 @@ class BootSeed(Step):
             removals=describe_removed_members(self.seed),
         )
         made = [action.command.display_text for action in self.prepare_boot_actions()] if self.itself else [copied]
-        removed = (action.command.display_text for action in remove_isolated_actions(self, rt, self.quarantine))
+        removed = (
+            action.command.display_text for action in remove_isolated_actions(self, rt, self.isolated_containers)
+        )
         return Explained(
             _("boot the staged data in isolation: no network, no restart policy")
             if self.itself
@@ -167,7 +169,7 @@ class ProveSeed(Step):
     """
 
     words: ClassVar[str] = _("verify the staged data")
-    patience: ClassVar[float] = limits.ISOLATED_BOOT
+    timeout: ClassVar[float] = limits.ISOLATED_BOOT
 
     container: str
     member_id: int
@@ -211,16 +213,17 @@ class ProveSeed(Step):
 
 
 @dataclass(frozen=True)
-class AdoptSeed(Step):
+class InstallSeed(Step):
     """Move the staged data into the data directory, if its log has the expected member id, term and commit index."""
 
+    code: ClassVar[str] = "AdoptSeed"
     words: ClassVar[str] = _("install the staged data")
 
     member_id: int
     cluster_id: int
     term: int
     index: int
-    quarantine: tuple[str, ...] = ()
+    isolated_containers: tuple[str, ...] = ()
     foreign_server: str = ""  # the `server` directory of a k3s or RKE2 with another cluster's certificates
 
     def back_up_certificates_actions(self) -> tuple[Action, ...]:
@@ -233,7 +236,7 @@ class AdoptSeed(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         did = (
-            *remove_isolated_actions(self, rt, self.quarantine),
+            *remove_isolated_actions(self, rt, self.isolated_containers),
             *self.back_up_certificates_actions(),
             self.install_action(),
         )

@@ -22,12 +22,12 @@ class OpenRun(ActionStep):
     words: ClassVar[str] = _("record run state")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
-    pin: RunManifest
+    manifest: RunManifest
     containers: tuple[str, ...]
     records_containers: bool = field(default=True, kw_only=True)  # False while a unit may still recreate them
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        opening = actions.create_run_dir(self.paths, asdict(replace(self.pin, host=self.node)))
+        opening = actions.create_run_dir(self.paths, asdict(replace(self.manifest, host=self.node)))
         if not self.records_containers:
             return (opening,)
         return opening, rt.record(self.paths, self.containers, self.data)
@@ -88,7 +88,7 @@ class CloseEarlier(ActionStep):
 class BeginStop(ActionStep):
     """Record on the node that the run begins to stop members, which pauses the schedule's retention there.
 
-    `StopNeighbours` writes the same file, so only a node without dependents needs this step.
+    `StopDependents` writes the same file, so only a node without dependents needs this step.
     """
 
     words: ClassVar[str] = _("record the start of the stop")

@@ -116,7 +116,7 @@ class TrialBoot(Step):
     """
 
     words: ClassVar[str] = _("test the snapshot in isolation")
-    patience: ClassVar[float] = limits.TRIAL
+    timeout: ClassVar[float] = limits.TRIAL
 
     image: str
     tool: RestoreTool
@@ -190,9 +190,10 @@ class RestoreData(ActionStep):
 
 
 @dataclass(frozen=True)
-class AdoptRestored(ActionStep):
+class InstallRestored(ActionStep):
     """Move the restored data into the data directory."""
 
+    code: ClassVar[str] = "AdoptRestored"
     words: ClassVar[str] = _("install the restored data")
 
     label: str = field(default="", kw_only=True)  # the SELinux label for a data directory that has to be created
@@ -230,7 +231,7 @@ class StartNew(Step):
         changed = [line for text in self.replacements for line in text.splitlines()]
         shown = (rt.shown(self.spec), *changed)
         return Explained(
-            _("start a new {noun} {name}: {reason}", noun=rt.hand.noun, name=self.name, reason=self.reason),
+            _("start a new {noun} {name}: {reason}", noun=rt.manual_commands.noun, name=self.name, reason=self.reason),
             shown,
             "",
             "",

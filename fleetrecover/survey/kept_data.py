@@ -185,7 +185,7 @@ def _with_backup_contents(survey: Survey, run: str, found: dict[str, tuple[KeptD
         run_dirs = tuple(
             replace(run_dir, kept=found[node.name]) if run_dir.run == run else run_dir for run_dir in node.run_dirs
         )
-        return replace(node, keeps=run_dirs)
+        return replace(node, run_dirs=run_dirs)
 
     return replace(survey, nodes=tuple(update_node(node) for node in survey.nodes))
 

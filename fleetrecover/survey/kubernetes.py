@@ -143,7 +143,7 @@ def _query_current_revision(survey: Survey, transport: Transport) -> int | None:
     def query_revision(host: Host) -> int:
         container = find_running_etcd(survey.fleet, survey.node(host.name))
         assert container is not None  # the member is healthy
-        return NodeReader(host, transport).read(runtime_of(survey.fleet, host).ctl(container).query_revision())
+        return NodeReader(host, transport).read(runtime_of(survey.fleet, host).etcdctl(container).query_revision())
 
     found = probe_hosts([node.host for node in survey.healthy_nodes], query_revision)
     return max((revision for revision in found.values() if isinstance(revision, int)), default=None)

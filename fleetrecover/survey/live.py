@@ -41,7 +41,7 @@ class RunningMember:
         """Its etcdctl."""
         container = find_running_etcd(self.survey.fleet, self.node)
         assert container is not None  # it has reported its status
-        return runtime_of(self.survey.fleet, self.node.host).ctl(container)
+        return runtime_of(self.survey.fleet, self.node.host).etcdctl(container)
 
     @property
     def reader(self) -> NodeReader:

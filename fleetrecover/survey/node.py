@@ -200,8 +200,8 @@ def read_member(
     live = probes_after_status(fleet, reader, node, results[1]) if more else ()
     seen = node
     if listing is not None:
-        containers = mark_permanent_containers(node.containers, listing.keeps)
-        seen = replace(node, containers=containers, data=listing.data, keeps=listing.keeps, hold=listing.hold)
+        containers = mark_permanent_containers(node.containers, listing.run_dirs)
+        seen = replace(node, containers=containers, data=listing.data, run_dirs=listing.run_dirs, hold=listing.hold)
     wanted = cache if listing is not None and not listing.data.forbidden else None
     if wanted is not None and listing is not None:
         live = (*live, *first_data_probes(reader, wanted, *files_to_assess(seen, listing)))
@@ -322,7 +322,7 @@ def data_users_probes(
     """Return the probe that runs the guard of a data move ahead of it; none on a host where no run can move data."""
     if data_and_wal_dirs is None or not node.is_accessible:
         return ()
-    return (find_data_users(runtime_of(fleet, node.host).quiet(*data_and_wal_dirs)),)
+    return (find_data_users(runtime_of(fleet, node.host).in_use_guard(*data_and_wal_dirs)),)
 
 
 def collect_data_users(

@@ -305,7 +305,7 @@ def _describe_runtime_search(surveys: Sequence[Survey]) -> Iterator[str]:
         elif node.cli_problem is not None:
             yield _("{runtime}: `{cli}` is missing or does not respond", runtime=etcd.runtime, cli=runtime.cli)
         else:
-            yield _("{runtime}: no etcd {noun}", runtime=etcd.runtime, noun=runtime.hand.noun)
+            yield _("{runtime}: no etcd {noun}", runtime=etcd.runtime, noun=runtime.manual_commands.noun)
         if node.data is not None and node.log_problem is not None:
             directories[node.data.path] = node.log_problem.message
     for path, problem in directories.items():

@@ -39,7 +39,7 @@ def find_running_etcd(fleet: Fleet, node: NodeFacts) -> Container | None:
 def status_probe(fleet: Fleet, node: NodeFacts) -> Probe[EndpointStatus] | None:
     """Return the probe for the status of the node's etcd; None if none is running."""
     container = find_running_etcd(fleet, node)
-    return runtime_of(fleet, node.host).ctl(container).query_status() if container is not None else None
+    return runtime_of(fleet, node.host).etcdctl(container).query_status() if container is not None else None
 
 
 def probes_needing_leader(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
@@ -49,7 +49,7 @@ def probes_needing_leader(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ..
     probe, and run only if that names a leader.
     """
     container = find_running_etcd(fleet, node)
-    return _health_and_member_probes(runtime_of(fleet, node.host).ctl(container)) if container is not None else ()
+    return _health_and_member_probes(runtime_of(fleet, node.host).etcdctl(container)) if container is not None else ()
 
 
 def _health_and_member_probes(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
@@ -63,7 +63,7 @@ def probes_after_status(fleet: Fleet, reader: NodeReader, node: NodeFacts, statu
     container = find_running_etcd(fleet, node)
     if endpoint is None or not endpoint.leader or container is None:
         return ()
-    ctl = runtime_of(fleet, node.host).ctl(container)
+    ctl = runtime_of(fleet, node.host).etcdctl(container)
     return *_health_and_member_probes(ctl), *(
         () if endpoint.is_alarm_free else (ctl.list_alarms().only_after_success(),)
     )
@@ -76,7 +76,7 @@ def probes_after_restart(survey: Survey, name: str, version: str) -> tuple[Probe
     if own is None:
         return ()
     rt = runtime_of(survey.fleet, node.host)
-    ctl = rt.ctl(own)
+    ctl = rt.etcdctl(own)
     alarms = () if status_reports_alarms(version) else (ctl.list_alarms().only_after_success(),)
     return (
         rt.version(),
@@ -97,7 +97,7 @@ def collect_etcd_status(
         problem = Problem(AWAITS_QUORUM, _("etcd accepts no client until it has joined a quorum"))
     if endpoint is None or container is None:
         return replace(node, status_problem=problem)
-    ctl = runtime_of(fleet, node.host).ctl(container)
+    ctl = runtime_of(fleet, node.host).etcdctl(container)
     healthy, why = False, _("it has no leader")
     if endpoint.leader:
         reader.prefetch(probes_after_status(fleet, reader, node, result))
@@ -145,7 +145,7 @@ def probe_which_members_commit(survey: Survey, transport: Transport) -> Survey:
         container = find_running_etcd(survey.fleet, survey.node(host.name))
         if container is None:
             return None
-        return NodeReader(host, transport).read(runtime_of(survey.fleet, host).ctl(container).list_alarms())
+        return NodeReader(host, transport).read(runtime_of(survey.fleet, host).etcdctl(container).list_alarms())
 
     answers = probe_hosts([node.host for node in survey.healthy_nodes if node.alarms == ()], query_alarms)
 

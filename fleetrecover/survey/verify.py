@@ -146,7 +146,7 @@ def _query_key_digest(fleet: Fleet, node: NodeFacts, reader: NodeReader, revisio
     container = find_running_etcd(fleet, node)
     if container is None or node.status is None:
         return None
-    ctl, pages = runtime_of(fleet, node.host).ctl(container), node.status.db_size // bump.PAGE_BYTES + 1
+    ctl, pages = runtime_of(fleet, node.host).etcdctl(container), node.status.db_size // bump.PAGE_BYTES + 1
     try:
         return reader.read(
             bump.hash_unleased_keys(ctl, values=False, pages=pages, revision=revision)
@@ -204,7 +204,7 @@ def _query_member_hash(
     container = find_running_etcd(fleet, node)
     if container is None:
         return _NoHash.FAILED
-    ctl = runtime_of(fleet, node.host).ctl(container)
+    ctl = runtime_of(fleet, node.host).etcdctl(container)
     read_probe, hash_probe = ctl.query_health(), ctl.hash_keys(revision) if of_keys else ctl.hashkv(revision)
     try:
         if ctl.hashkv(0).command in reader.ahead and (known := _query_hash_if_current(reader, ctl, revision)):

@@ -37,6 +37,16 @@ class Malformed(InputError):
     """The data does not match its type. The message starts with the location."""
 
 
+def stored_as(key: str) -> Mapping[str, str]:
+    """Return the metadata of a dataclass field whose key in files differs from its name."""
+    return {"key": key}
+
+
+def stored_key(field: Field[Any]) -> str:
+    """Return the key under which files have this field."""
+    return str(field.metadata.get("key", field.name))
+
+
 def encode_json_value(value: Any) -> Any:
     """Convert a value to JSON data. Dataclasses become objects, without the fields that equal their default."""
     if value is None or isinstance(value, bool | int | float):
@@ -59,7 +69,7 @@ def encode_json_value(value: Any) -> Any:
     if is_dataclass(value):
         tag = _class_tag(type(value))
         return ({TYPE: tag} if tag else {}) | {
-            f.name: encode_json_value(each) for f, each in _non_default_fields(value)
+            stored_key(f): encode_json_value(each) for f, each in _non_default_fields(value)
         }
     raise TypeError(f"{type(value).__name__} cannot be saved")
 
@@ -172,11 +182,12 @@ def _decode_dataclass(data: Any, kind: Any, place: str, state: _Reading) -> Any:
     table, known = _require_object(data, place), field_type_hints(kind)
     if _class_tag(kind) and table.get(TYPE) == _class_tag(kind):
         table = {key: each for key, each in table.items() if key != TYPE}
+    names = {stored_key(f): f.name for f in fields(kind) if f.name in known}
     for key in table:
-        if key not in known:
+        if key not in names:
             raise Malformed(_("{place}: {key!r} is not a known key", place=place, key=key[:40]))
-    values = {key: _decode_value(table[key], known[key], f"{place}.{key}", state) for key in table}
-    missing = [f.name for f in fields(kind) if f.name not in values and _is_required_field(f)]
+    values = {names[key]: _decode_value(table[key], known[names[key]], f"{place}.{key}", state) for key in table}
+    missing = [stored_key(f) for f in fields(kind) if f.name not in values and _is_required_field(f)]
     if missing:
         raise Malformed(_("{place}: {missing} is missing", place=place, missing=missing[0]))
     return kind(**values)

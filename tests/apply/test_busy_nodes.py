@@ -16,7 +16,7 @@ from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver
 from tests.fakes.transport import FakeTransport, failed
 
-KEEP = s.KeepData("etcd1", RunPaths("/d.fleetrecover", "r1"), "/d")
+KEEP = s.BackUpData("etcd1", RunPaths("/d.fleetrecover", "r1"), "/d")
 RUNS = failed(BUSY, "busy: copy, at most 3000 s more\n")
 
 

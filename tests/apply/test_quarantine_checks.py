@@ -29,7 +29,7 @@ from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport, failed
 
 PATHS = RunPaths("/d.fleetrecover", "r1")
-QUARANTINE = s.Quarantine("etcd1", PATHS, "/d", ContainerSpec("img"), "quarantine", 1, 40)
+ISOLATED = s.ResetInIsolation("etcd1", PATHS, "/d", ContainerSpec("img"), "quarantine", 1, 40)
 
 
 def status(member: int = 1, revision: int = 41) -> bytes:
@@ -70,7 +70,7 @@ def driver(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) -
 
 
 def test_an_isolated_etcd_yields_its_revision_hash_and_ids_as_proof(tmp_path: Path) -> None:
-    proof = await_revision_and_hash(driver(tmp_path, {"etcd1": answers()}), QUARANTINE)
+    proof = await_revision_and_hash(driver(tmp_path, {"etcd1": answers()}), ISOLATED)
     assert (proof.revision, proof.hash, proof.member_id, proof.cluster_id) == (41, 7, 1, 9)
 
 
@@ -89,7 +89,7 @@ def test_an_isolated_etcd_with_a_lower_revision_or_other_members_fails_the_proof
     with pytest.raises(CommandFailed, match=said):
         await_revision_and_hash(
             driver(tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}),
-            QUARANTINE,
+            ISOLATED,
         )
 
 
@@ -102,13 +102,13 @@ def test_lease_expiries_in_the_copy_are_excluded_from_the_proof(
 ) -> None:
     said = answers(ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted))
     copy = BootResult(59 - ended, probes.read_byte_ranges("/booted.wal", [(0, 1 << 16)]))
-    proof = await_revision_and_hash(driver(tmp_path, {"etcd1": said}), replace(QUARANTINE, min_revision=least), copy)
+    proof = await_revision_and_hash(driver(tmp_path, {"etcd1": said}), replace(ISOLATED, min_revision=least), copy)
     assert (proof.revision, proof.hash) == proven
 
 
 def test_an_isolated_etcd_at_exactly_the_expected_revision_passes(tmp_path: Path) -> None:
     more = {"endpoint-status": status(revision=40)}
-    assert await_revision_and_hash(driver(tmp_path, {"etcd1": answers() | more}), QUARANTINE).revision == 40
+    assert await_revision_and_hash(driver(tmp_path, {"etcd1": answers() | more}), ISOLATED).revision == 40
 
 
 @pytest.mark.parametrize(
@@ -148,7 +148,7 @@ def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
         "hashkv": hashed(41),
         "*": b"",
     }
-    step = replace(QUARANTINE, bump=1000, boots_once=True)
+    step = replace(ISOLATED, bump=1000, boots_once=True)
     proof = bump.hash_keys_and_bump(driver(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
     assert (len(patched), len(booted)) == (patches, boots)
     assert (proof and (proof.served_revision, proof.compact_revision, proof.hash)) == (
@@ -162,7 +162,7 @@ def test_an_older_etcd_lists_its_keys_instead_and_must_have_saved_them(tmp_path,
     monkeypatch.setattr(bump, "_read_copy_database", lambda *_: (None, SimpleNamespace(revision=stopped_at)))
     monkeypatch.setattr(bump, "_patch_database_revision", lambda *arguments: patched.append(arguments))
     said = {"bump-content": b"keys 3\n" + b"0" * 11 + b"7" * 53 + b"\n", "*": b""}
-    work, step = driver(tmp_path, {"etcd1": answers(**said)}), replace(QUARANTINE, bump=1000, boots_once=True)
+    work, step = driver(tmp_path, {"etcd1": answers(**said)}), replace(ISOLATED, bump=1000, boots_once=True)
     if stopped_at < 41:
         with pytest.raises(CommandFailed, match="before it had saved revision 41"):
             bump.hash_keys_and_bump(work, step, pytest.fail)

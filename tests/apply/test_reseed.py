@@ -89,9 +89,9 @@ class World:
             need=1 << 20,
         )
 
-    def adopt(self, number: int) -> s.AdoptSeed:
+    def adopt(self, number: int) -> s.InstallSeed:
         name, seed = f"etcd{number}", self.seed(number)
-        return s.AdoptSeed(
+        return s.InstallSeed(
             name,
             self.paths(name),
             str(self.data(name)),
@@ -109,7 +109,7 @@ class World:
             script = probes.list_data_dir(data).command.script
             said = subprocess.run(["sh", "-c", script], capture_output=True, check=True).stdout.decode()
             listing = probes.parse_data_listing(data, said)
-            nodes.append(surveys.node(number, data=listing.data, keeps=listing.keeps, db=self.db))
+            nodes.append(surveys.node(number, data=listing.data, run_dirs=listing.run_dirs, db=self.db))
         return surveys.survey(*nodes)
 
     def do(self, steps: Sequence[s.Step], transport: LocalTransport | None = None) -> list[str]:
@@ -352,7 +352,7 @@ def test_undo_withdraws_the_installed_data_and_restores_the_original(tmp_path: P
     made = world(tmp_path)
     made.do([*made.all_steps(), made.adopt(1)])
     step = made.adopt(1)
-    back = actions.restore_original_data(Containers("true").quiet, step.paths, step.data)
+    back = actions.restore_original_data(Containers("true").in_use_guard, step.paths, step.data)
     assert subprocess.run(["sh", "-c", back.command.script], check=False).returncode == 0
     assert (made.data("etcd1") / "member/snap/db").read_bytes() == made.source.snap["db"]
     assert made.read(1, part="").hard_state == made.log.hard_state

@@ -44,13 +44,13 @@ DEEDS: tuple[s.ActionStep, ...] = (
     s.RemoveKept(*BASE, (("c" * 64, "etcd.kept"),)),
     s.HoldUnit(*BASE, "etcd.service"),
     s.StopUnit(*BASE, "etcd.service", "etcd", (TARGET,)),
-    s.KeepData(*BASE),
+    s.BackUpData(*BASE),
     s.ProbeReflink(*BASE),
     s.KeepElsewhere(*BASE, "/w", 1, ("etcd-q",)),
     s.CopyData(*BASE, 1, False, ("etcd-q", "etcd-old-q")),
-    s.Adopt(*BASE, ("etcd-q",)),
+    s.InstallCopy(*BASE, ("etcd-q",)),
     s.PutDataBack(*BASE),
-    s.StopNeighbours(*BASE, ("kube-apiserver",)),
+    s.StopDependents(*BASE, ("kube-apiserver",)),
     s.StartDelayed(*BASE, ("kube-apiserver",)),
     s.NoteRestore(*BASE, {"token": "t"}),
     s.RestoreData(
@@ -62,8 +62,8 @@ DEEDS: tuple[s.ActionStep, ...] = (
         0,
         "0:0",
     ),
-    s.AdoptRestored(*BASE),
-    s.KeepServerFiles(*BASE, "/var/lib/rancher/k3s/server"),
+    s.InstallRestored(*BASE),
+    s.BackUpServerFiles(*BASE, "/var/lib/rancher/k3s/server"),
 )
 
 
@@ -83,7 +83,7 @@ def test_every_action_step_type_is_covered() -> None:
     assert {s.Rejoin, *map(type, DEEDS)} == {kind for kind in list_step_classes() if issubclass(kind, s.ActionStep)}
 
 
-@pytest.mark.parametrize("step", DEEDS, ids=lambda step: type(step).__name__)
+@pytest.mark.parametrize("step", DEEDS, ids=lambda step: step.code)
 @pytest.mark.parametrize("applier", [recovery_driver, undo_driver], ids=lambda kind: str(kind.__name__))
 def test_a_step_sends_exactly_the_commands_that_it_shows(applier: Any, step: s.ActionStep, tmp_path: Path) -> None:
     node = Yes()

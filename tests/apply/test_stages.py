@@ -25,8 +25,8 @@ PATHS = RunPaths("/d.fleetrecover", "r1")
 NODES = ("etcd1", "etcd2", "etcd3")
 
 
-def keep(number: int) -> s.KeepData:
-    return s.KeepData(f"etcd{number}", PATHS, "/d")
+def keep(number: int) -> s.BackUpData:
+    return s.BackUpData(f"etcd{number}", PATHS, "/d")
 
 
 def finish(number: int) -> s.FinishRun:
@@ -165,9 +165,9 @@ def test_a_failure_keeps_its_own_message_if_the_lock_cannot_be_checked(bench: Be
 
 
 def test_a_batch_stops_at_its_first_failure(bench: Bench) -> None:
-    pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    manifest = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
     bench.transport.script("etcd1", "open-run", failed(1, "No space left on device"))
-    assert "No space left" in bench.stage([s.OpenRun("etcd1", PATHS, "/d", pin, ())])["etcd1"].message
+    assert "No space left" in bench.stage([s.OpenRun("etcd1", PATHS, "/d", manifest, ())])["etcd1"].message
     assert "record-containers" in {name for sent in bench.transport.held for name in sent}
     assert "record-containers" not in bench.transport.names("etcd1")
 

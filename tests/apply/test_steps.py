@@ -54,7 +54,7 @@ def test_a_reset_stops_the_isolated_etcd_before_marking_the_copy_as_reset(bench:
     more = dict.fromkeys(("work-to-booted", "run q", "stop", "write-proof", "booted-to-reset"), b"")
     for name, given in (test_proof.answers() | more).items():
         bench.transport.script("etcd1", name, given)
-    step = s.Quarantine(*BASE, spec, "q", 1, 40)
+    step = s.ResetInIsolation(*BASE, spec, "q", 1, 40)
     assert bench.driver.call_step_handler(step) == "revision 41, hash 7, etcd 3.4.23"
     assert bench.transport.held == [
         ("remove-container", "work-to-booted", "run q"),
@@ -137,7 +137,7 @@ def test_units_held_by_an_aborted_run_are_released_one_by_one(bench: Bench) -> N
     answer(bench, "etcd2", release_unit=b"")
     bench.driver.events = seen = Onlooker()
     holds = [s.HoldUnit(name, PATHS, "/d", "etcd.service") for name in ("etcd1", "etcd2")]
-    held = s.build_stage("hold", "Hold the units", [[holds[0], s.KeepData(*BASE)], [holds[1]]])
+    held = s.build_stage("hold", "Hold the units", [[holds[0], s.BackUpData(*BASE)], [holds[1]]])
     assert held is not None
     unblock_held_units(bench.driver, held)
     gone = [
@@ -199,7 +199,7 @@ def test_files_that_are_missing_are_named(bench: Bench) -> None:
 # --- what lives by etcd ---
 
 API, SCHEDULER = "kube-apiserver", "kube-scheduler"
-NEIGHBOURS = s.StartNeighbours(*BASE, (s.ROLLING, API, SCHEDULER))
+DEPENDENTS = s.StartDependents(*BASE, (s.ROLLING, API, SCHEDULER))
 
 
 def up(*names: str, at: int = 1, state: str = "running") -> str:
@@ -208,10 +208,10 @@ def up(*names: str, at: int = 1, state: str = "running") -> str:
 
 def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(bench: Bench) -> None:
     """A snapshot that is taken too early pushes a good one out."""
-    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
-    answer(bench, neighbours=up(API, s.ROLLING), snapshot_listing="real=/s\n")
+    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_dependents=b"")
+    answer(bench, dependents=up(API, s.ROLLING), snapshot_listing="real=/s\n")
     bench.now = 3.0
-    assert bench.driver.call_step_handler(NEIGHBOURS) == f"{API}, {s.ROLLING} running"
+    assert bench.driver.call_step_handler(DEPENDENTS) == f"{API}, {s.ROLLING} running"
     [started] = [asked.command.display_text for asked in bench.transport.asked if asked.name == "start-neighbours"]
     assert started.index(API) < started.index(s.ROLLING)
     assert SCHEDULER not in started
@@ -220,14 +220,14 @@ def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(
 
 def test_rolling_snapshots_stay_stopped_while_their_directory_is_a_dead_mount(bench: Bench) -> None:
     """Starting that container would never end."""
-    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
-    answer(bench, neighbours=up(API), snapshot_listing=failed(TIMED_OUT, ""))
-    assert bench.driver.call_step_handler(NEIGHBOURS) == f"{API} running"
+    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_dependents=b"")
+    answer(bench, dependents=up(API), snapshot_listing=failed(TIMED_OUT, ""))
+    assert bench.driver.call_step_handler(DEPENDENTS) == f"{API} running"
 
 
 def test_no_dependent_is_started_if_none_was_running(bench: Bench) -> None:
     answer(bench, restore_state=b"part=adopted\n")
-    assert bench.driver.call_step_handler(NEIGHBOURS) == "none was running"
+    assert bench.driver.call_step_handler(DEPENDENTS) == "none was running"
     assert bench.transport.names() == ["restore-state"]
 
 
@@ -245,11 +245,11 @@ def test_no_dependent_is_started_if_none_was_running(bench: Bench) -> None:
 def test_a_dependent_that_does_not_stay_up_is_named_in_the_error(
     bench: Bench, before: str, after: str, ill: str
 ) -> None:
-    answer(bench, restore_state=f"stopped={API}\nstopped={SCHEDULER}\n", start_neighbours=b"")
-    answer(bench, neighbours=[before, after])
+    answer(bench, restore_state=f"stopped={API}\nstopped={SCHEDULER}\n", start_dependents=b"")
+    answer(bench, dependents=[before, after])
     if not ill:
-        assert bench.driver.call_step_handler(NEIGHBOURS) == f"{API}, {SCHEDULER} running"
+        assert bench.driver.call_step_handler(DEPENDENTS) == f"{API}, {SCHEDULER} running"
         return
     first = ill.partition(",")[0]
     with pytest.raises(CommandFailed, match=f"etcd1: {ill} did not stay up: container {first} is gone"):
-        bench.driver.call_step_handler(NEIGHBOURS)
+        bench.driver.call_step_handler(DEPENDENTS)

@@ -96,7 +96,7 @@ def test_a_wait_goes_on_while_etcd_loads_a_large_database(bench: Bench, ticks, m
 
 # --- a copy in quarantine ---
 
-QUARANTINE = s.Quarantine(*BASE, SPEC, "q", 1, 40)
+ISOLATED = s.ResetInIsolation(*BASE, SPEC, "q", 1, 40)
 
 
 def test_an_isolated_etcd_that_exits_ends_the_wait_immediately(bench: Bench) -> None:
@@ -109,7 +109,7 @@ def test_an_isolated_etcd_that_exits_ends_the_wait_immediately(bench: Bench) -> 
     with pytest.raises(
         CommandFailed, match=r"the isolated etcd exited: container q is exited; last log output: C .* crc mismatch"
     ):
-        await_revision_and_hash(bench.driver, QUARANTINE)
+        await_revision_and_hash(bench.driver, ISOLATED)
     assert bench.now < 3 * limits.POLL_ISOLATED + 0.1
 
 
@@ -118,7 +118,7 @@ def test_the_hash_is_taken_at_the_recorded_revision(bench: Bench) -> None:
     later = test_proof.hashed().replace(b'"revision": 41', b'"revision": 42').replace(b'"hash": 7', b'"hash": 8')
     for name, given in (test_proof.answers() | {"hashkv": [later, test_proof.hashed()]}).items():
         bench.transport.script("etcd1", name, given)
-    proof = await_revision_and_hash(bench.driver, QUARANTINE)
+    proof = await_revision_and_hash(bench.driver, ISOLATED)
     assert (proof.revision, proof.hash) == (41, 7)
     assert "--rev=41" in next(a.command.display_text for a in reversed(bench.transport.asked) if a.name == "hashkv")
 

@@ -202,8 +202,8 @@ def test_an_out_of_range_node_clock_changes_no_exit_code(run: Any, words: list[s
 
 @pytest.mark.parametrize("name", ["r99999999T999999Z-0000", "r99991231T235959Z-0000"])
 def test_a_run_id_with_an_out_of_range_date_does_not_prevent_a_new_run(name: str) -> None:
-    keeps = (RunDir(name, "/d", None), RunDir("r30000101T000000Z-0000", "/d", None))
-    assert generate_run_id(survey(node(1, log(1, [(1, 3)]), keeps=keeps))).startswith("r30000101T000001Z-")
+    run_dirs = (RunDir(name, "/d", None), RunDir("r30000101T000000Z-0000", "/d", None))
+    assert generate_run_id(survey(node(1, log(1, [(1, 3)]), run_dirs=run_dirs))).startswith("r30000101T000001Z-")
 
 
 @pytest.mark.parametrize(("origin", "code"), [("10.0.0.2", 12), ("10.0.0.2:2222", 3), ("10.0.0.9", 3)])

@@ -69,7 +69,7 @@ def returned():
     for number in (1, 2):
         own = log(number, [(4, 30), (NEW_TERM, 9)], cluster=cluster, voters=(1, 2))
         status = replace(survey.node(f"n{number}").status, raft_term=NEW_TERM)
-        survey = with_node_facts(survey, f"n{number}", log=own, status=status, members=members, keeps=(record,))
+        survey = with_node_facts(survey, f"n{number}", log=own, status=status, members=members, run_dirs=(record,))
     stopped = lost(wiped=0).survey().node("n3")
     ahead = replace(stopped, log=log(3, [(4, 35)], cluster=cluster), db=database(25, applied=35))
     return Situation(replace(survey, nodes=(*survey.nodes[:2], ahead)))

@@ -246,7 +246,7 @@ def test_a_dry_run_with_json_prints_the_commands_usual_document(capsys):
 def test_clean_finished_shows_the_loss_of_each_run_that_one_accept_loss_covers(monkeypatch):
     survey = recovered(lost()).survey()
     nodes = [
-        replace(node, keeps=(*node.run_dirs, *(replace(each, run="r9") for each in node.run_dirs)))
+        replace(node, run_dirs=(*node.run_dirs, *(replace(each, run="r9") for each in node.run_dirs)))
         for node in survey.nodes
     ]
 

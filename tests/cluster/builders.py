@@ -35,8 +35,8 @@ FORK_PROOF = Proof(20, 1, -1, member_id=1, cluster_id=9, version="3.4.23", term=
 
 
 def finished_run_dir(run: str, proof: Proof | None = FORK_PROOF, *, kind: str = "reset", **more: Any) -> RunDir:
-    pin = RunManifest(run, "prod", "etcd1", f"{run[1:5]}-{run[5:7]}-{run[7:9]}T00:00:00Z", kind)
-    return RunDir(run, f"/k/{run}", pin, proof=proof, **({"finished": True, "original": True} | more))
+    manifest = RunManifest(run, "prod", "etcd1", f"{run[1:5]}-{run[5:7]}-{run[7:9]}T00:00:00Z", kind)
+    return RunDir(run, f"/k/{run}", manifest, proof=proof, **({"finished": True, "original": True} | more))
 
 
 def fleet_with_swapped_disks(nodes: int = 3, *, serving: bool = True) -> FakeFleet:
@@ -55,8 +55,8 @@ DEAD_SURVIVOR = frozenset({"etcd1"})
 
 
 def reseed_run_dir(method: str = RESEED, **more: Any) -> RunDir:
-    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", method=method)
-    return RunDir(RUN, f"/k/{RUN}", pin, containers=True, **more)
+    manifest = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", method=method)
+    return RunDir(RUN, f"/k/{RUN}", manifest, containers=True, **more)
 
 
 def reset_survivor(
@@ -65,20 +65,20 @@ def reset_survivor(
     """Return the survivor with its reset copy installed."""
     kept = reseed_run_dir(method, **({"original": True, "proof": SURVIVOR_PROOF} | more))
     said = status(1, healthy=True, leader=1) if healthy else None
-    return node(1, log(1, [(2, 9)], voters=voters), keeps=(kept,), status=said)
+    return node(1, log(1, [(2, 9)], voters=voters), run_dirs=(kept,), status=said)
 
 
 def seeded_node(number: int = 2, *, term: int = MARGIN, **more: Any) -> NodeFacts:
     """Return a node on which a reseed has installed the survivor's data."""
     found = log(number, [(term, 3)])
-    return node(number, found, keeps=(reseed_run_dir(**({"original": True} | more)),))
+    return node(number, found, run_dirs=(reseed_run_dir(**({"original": True} | more)),))
 
 
 def staged_node(number: int = 3, **more: Any) -> NodeFacts:
     """Return a node on which a reseed has staged the survivor's data, but not installed it."""
-    return node(number, keeps=(reseed_run_dir(**({"original": True, "work": True} | more)),))
+    return node(number, run_dirs=(reseed_run_dir(**({"original": True, "work": True} | more)),))
 
 
 def wiped_survivor(**more: Any) -> NodeFacts:
     """Return the survivor's host with an empty data directory."""
-    return node(1, keeps=(reseed_run_dir(**more),))
+    return node(1, run_dirs=(reseed_run_dir(**more),))

@@ -22,12 +22,12 @@ from tests.compat.stored import STORED
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, survey
 
-PIN = RunManifest("r1", "prod", "etcd1", "", "reset")
+MANIFEST = RunManifest("r1", "prod", "etcd1", "", "reset")
 PROOF = Proof(269, 1, BUMP + 269, member_id=1, cluster_id=9, version="3.4.23", bump=BUMP)
 
 
 def with_run(**more) -> Survey:
-    return survey(node(1, db=database(269), keeps=(replace(RunDir("r1", "/k/r1", PIN), **more),)))
+    return survey(node(1, db=database(269), run_dirs=(replace(RunDir("r1", "/k/r1", MANIFEST), **more),)))
 
 
 @pytest.mark.parametrize(("seen", "bump"), [(269, 1), (604, 1), (BUMP + 300, 2), (BUMP + 100, 2), (2 * BUMP + 300, 3)])
@@ -36,9 +36,9 @@ def test_a_bump_exceeds_the_highest_revision_on_any_disk(seen: int, bump: int) -
 
 
 def test_the_bump_of_an_undone_run_counts_but_that_of_an_interrupted_run_does_not() -> None:
-    restore = replace(PIN, restored=Restored(269, 0, (), BUMP, 8, ()))
+    restore = replace(MANIFEST, restored=Restored(269, 0, (), BUMP, 8, ()))
     assert calculate_revision_bump(with_run(undone=True, taken_back=PROOF), 269) == 2 * BUMP
-    assert calculate_revision_bump(with_run(undone=True, pin=restore), 269) == 2 * BUMP
+    assert calculate_revision_bump(with_run(undone=True, manifest=restore), 269) == 2 * BUMP
     assert calculate_revision_bump(with_run(proof=PROOF), 269) == BUMP
 
 
@@ -57,8 +57,8 @@ def test_writes_after_a_bump_count_even_against_data_with_the_lost_revisions() -
 
 def test_a_member_that_returns_with_the_lost_writes_is_ahead_of_the_bumped_cluster() -> None:
     wal = log(1, [(4, 30)])
-    run_dir = RunDir("r1", "/k/r1", PIN, finished=True, noted=replace(PROOF, cluster_id=wal.cluster_id))
-    bumped = History((node(1, wal, db=database(BUMP + 300), keeps=(run_dir,)),))
+    run_dir = RunDir("r1", "/k/r1", MANIFEST, finished=True, noted=replace(PROOF, cluster_id=wal.cluster_id))
+    bumped = History((node(1, wal, db=database(BUMP + 300), run_dirs=(run_dir,)),))
     more, less = (History((node(2, log(2, [(4, 30)]), db=database(revision)),)) for revision in (604, 280))
     assert (best_history([bumped, more]), best_history([bumped, less])) == (more, bumped)
 

@@ -82,23 +82,23 @@ def test_a_hosts_address_counts_as_its_name() -> None:
 def test_a_dead_argument_keeps_the_member_id_that_the_run_recorded() -> None:
     """Repeating the command must not declare the replacement member of the same name dead."""
     old = log(1, [(1, 3)], voters=(1, 2, 3))
-    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", meant=(("three", "3"),))
-    keep = RunDir(RUN, "/k", pin, containers=True)
+    manifest = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", meant=(("three", "3"),))
+    keep = RunDir(RUN, "/k", manifest, containers=True)
 
     def means(keep: RunDir) -> frozenset[str]:
         return resolve_dead_arguments(
-            survey(node(1, old, keeps=(keep,)), node(2)), RecoverOptions(frozenset({"three"}))
+            survey(node(1, old, run_dirs=(keep,)), node(2)), RecoverOptions(frozenset({"three"}))
         ).dead
 
     assert means(keep) == {"3"}
     assert means(replace(keep, finished=True)) == {"3"}, "it is nobody's name any more"
     assert means(replace(keep, undone=True)) == {"three"}
-    assert means(replace(keep, pin=None)) == {"three"}
+    assert means(replace(keep, manifest=None)) == {"three"}
 
 
 def test_a_dead_argument_is_refused_once_the_members_disk_is_back() -> None:
-    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", meant=(("etcd3", "3"),))
-    closed = node(1, log(1, [(1, 3)]), keeps=(RunDir(RUN, "/k", pin, finished=True),))
+    manifest = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", meant=(("etcd3", "3"),))
+    closed = node(1, log(1, [(1, 3)]), run_dirs=(RunDir(RUN, "/k", manifest, finished=True),))
     back = replace(node(2, log(3, [(1, 9)])), host=Host("etcd2", "10.0.0.3"))
     wish = RecoverOptions(frozenset({"etcd3"}))
     assert resolve_dead_arguments(survey(closed, node(2)), wish).dead == {"3"}
@@ -125,8 +125,8 @@ def test_a_reused_member_name_means_the_newest_member() -> None:
     now = newest.configuration
     seen = survey(node(1, newest), node(2, older))
     both = {
-        seat.id: seat
-        for seat in (*members_of_configuration(seen, now), *members_of_configuration(seen, older.configuration))
+        dead_member.id: dead_member
+        for dead_member in (*members_of_configuration(seen, now), *members_of_configuration(seen, older.configuration))
     }
     assert {member: dead_argument_for(seen, both[member]) for member in (1, 3, 9)} == {1: "etcd1", 3: "3", 9: "etcd3"}
     assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"etcd3"}))).dead == {"9"}
@@ -168,12 +168,12 @@ def test_of_two_members_with_one_name_dead_means_the_one_without_a_host() -> Non
     now = both.configuration
     seen = survey(node(1, both), node(2))
     assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"etcd7"}))).dead == {"9"}
-    by_id = {seat.id: seat for seat in members_of_configuration(seen, now)}
+    by_id = {member.id: member for member in members_of_configuration(seen, now)}
     assert (dead_argument_for(seen, by_id[2]), dead_argument_for(seen, by_id[9])) == ("etcd2", "9"), (
         "the name is another one's, too"
     )
     alone = replace(seen, nodes=seen.nodes[:1])
-    apart = {seat.id: seat for seat in members_of_configuration(alone, now)}
+    apart = {member.id: member for member in members_of_configuration(alone, now)}
     assert dead_argument_for(alone, apart[9]) == "9"
 
 
@@ -181,8 +181,8 @@ def test_a_member_named_like_another_host_is_declared_dead_by_its_id() -> None:
     """`--dead etcd2` would mean the host."""
     found = with_member_name(log(1, [(1, 3)], voters=(1, 9)), "etcd2", 9)
     seen = survey(node(1, found), node(2, log(5, [(1, 2)])))
-    seat = next(seat for seat in members_of_configuration(seen, found.configuration) if seat.id == 9)
-    assert dead_argument_for(seen, replace(seat, host=None)) == "9"
+    member = next(member for member in members_of_configuration(seen, found.configuration) if member.id == 9)
+    assert dead_argument_for(seen, replace(member, host=None)) == "9"
 
 
 def test_a_dead_name_is_resolved_from_healthy_members_and_never_from_an_empty_cluster() -> None:

@@ -28,7 +28,7 @@ def host(number: int, found: Log | None, *, healthy: bool = False) -> NodeFacts:
 
 
 @pytest.mark.parametrize(
-    ("one", "other", "keeps"),
+    ("one", "other", "run_dirs"),
     [
         (host(1, EQUAL), host(2, EQUAL), ("etcd1", "is at the member's peer URL")),
         (host(1, EQUAL), host(2, EQUAL, healthy=True), ("etcd2", "is healthy")),
@@ -43,15 +43,15 @@ def host(number: int, found: Log | None, *, healthy: bool = False) -> NodeFacts:
     ],
 )
 def test_the_host_with_less_data_is_never_chosen_as_the_member(
-    one: NodeFacts, other: NodeFacts, keeps: tuple[str | None, str]
+    one: NodeFacts, other: NodeFacts, run_dirs: tuple[str | None, str]
 ) -> None:
     """Its disk may have been wiped and bootstrapped again."""
     for pair in ((one, other), (other, one)):
         found, why = histories._choose_real_member(*pair)
-        if keeps[1] == "has at least as much data as the other" and one.log is other.log:
+        if run_dirs[1] == "has at least as much data as the other" and one.log is other.log:
             assert found is pair[0]
         else:
-            assert (found and found.name, why) == keeps
+            assert (found and found.name, why) == run_dirs
 
 
 @pytest.mark.parametrize(
@@ -119,6 +119,6 @@ def test_a_diverged_wal_is_not_moved_away_as_a_further_copy() -> None:
 
 
 def test_a_copy_in_a_repairs_backup_is_renamed_inside_the_run_directory() -> None:
-    kept = replace(host(2, None), log=EQUAL, keeps=(reset_run_dir("r1", "repair", original=True),))
+    kept = replace(host(2, None), log=EQUAL, run_dirs=(reset_run_dir("r1", "repair", original=True),))
     [found] = histories.duplicate_host_findings(survey(host(1, EQUAL), kept))
     assert "mv /k/r1/original /k/r1/copy" in found.advice

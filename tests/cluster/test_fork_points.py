@@ -34,12 +34,12 @@ def away(revision: int = 20, *, found: Log | None = None, **more: Any) -> NodeFa
     return node(3, there, db=database(revision, applied=there.last.index), **more)
 
 
-def beside(there: NodeFacts, *keeps: RunDir) -> Survey:
-    return survey(node(1, log(1, [(4, 30), (NEW_TERM, 9)]), keeps=keeps or (finished_run_dir(FIRST_RUN),)), there)
+def beside(there: NodeFacts, *run_dirs: RunDir) -> Survey:
+    return survey(node(1, log(1, [(4, 30), (NEW_TERM, 9)]), run_dirs=run_dirs or (finished_run_dir(FIRST_RUN),)), there)
 
 
-def more(there: NodeFacts, *keeps: RunDir, seated: frozenset[int] = SEATED) -> str | None:
-    found = find_reset_that_lost_writes(beside(there, *keeps), there, seated)
+def more(there: NodeFacts, *run_dirs: RunDir, seated: frozenset[int] = SEATED) -> str | None:
+    found = find_reset_that_lost_writes(beside(there, *run_dirs), there, seated)
     return found.run if found else None
 
 
@@ -61,7 +61,7 @@ def test_fork_points_come_from_the_proofs_of_this_clusters_resets() -> None:
     assert not list_fork_points(beside(away(), finished_run_dir(FIRST_RUN, undoing=True)), 9)[0].stands
     others = (
         finished_run_dir("r4", kind="repair"),
-        replace(finished_run_dir("r5"), pin=None),
+        replace(finished_run_dir("r5"), manifest=None),
         finished_run_dir("r6", None),
     )
     assert list_fork_points(beside(away(), *others), 9) == ()
@@ -95,13 +95,15 @@ def test_data_with_an_unknown_term_does_not_count_as_past_the_fork() -> None:
         ),
         pytest.param((), finished_run_dir(FIRST_RUN, None, finished=False), set(), id="it is not over"),
         pytest.param((), finished_run_dir(FIRST_RUN, None, kind="repair"), set(), id="it has reset nothing"),
-        pytest.param((), replace(finished_run_dir(FIRST_RUN, None), pin=None), set(), id="nobody knows what it was"),
+        pytest.param(
+            (), replace(finished_run_dir(FIRST_RUN, None), manifest=None), set(), id="nobody knows what it was"
+        ),
     ],
 )
 def test_a_finished_reset_is_unrecorded_if_its_survivors_record_is_gone(
     mine: tuple[RunDir, ...], others: RunDir, unknown: set[str]
 ) -> None:
-    assert resets_without_fork_point(survey(node(1, keeps=mine), node(2, keeps=(others,)))) == unknown
+    assert resets_without_fork_point(survey(node(1, run_dirs=mine), node(2, run_dirs=(others,)))) == unknown
 
 
 def test_a_reset_lost_writes_if_an_absent_member_has_a_higher_revision_or_term() -> None:
@@ -131,9 +133,9 @@ BEGAN = parse_iso_timestamp("2026-01-01T00:00:00Z") or 0.0
         pytest.param(
             away(21, made=BEGAN - 1, clock_offset=None), FIRST_RUN, id="before, by a clock that nobody has read"
         ),
-        pytest.param(away(21, keeps=(finished_run_dir(FIRST_RUN, None),)), None, id="the run has seen it"),
+        pytest.param(away(21, run_dirs=(finished_run_dir(FIRST_RUN, None),)), None, id="the run has seen it"),
         pytest.param(
-            away(21, keeps=(finished_run_dir(FIRST_RUN, None), finished_run_dir("r2025", None))),
+            away(21, run_dirs=(finished_run_dir(FIRST_RUN, None), finished_run_dir("r2025", None))),
             None,
             id="and an earlier one, too",
         ),
@@ -154,14 +156,16 @@ def test_lost_writes_are_attributed_to_the_first_reset_that_the_member_missed_an
     assert more(away(21), finished_run_dir(FIRST_RUN), later) == FIRST_RUN
     assert more(away(21), finished_run_dir(FIRST_RUN, undone=True), later) is None
     assert more(away(51), finished_run_dir(FIRST_RUN, undone=True), later) == SECOND_RUN
-    assert more(away(21, keeps=(finished_run_dir(FIRST_RUN, None),)), finished_run_dir(FIRST_RUN), later) is None
-    assert more(away(51, keeps=(finished_run_dir(FIRST_RUN, None),)), finished_run_dir(FIRST_RUN), later) == SECOND_RUN
+    assert more(away(21, run_dirs=(finished_run_dir(FIRST_RUN, None),)), finished_run_dir(FIRST_RUN), later) is None
+    assert (
+        more(away(51, run_dirs=(finished_run_dir(FIRST_RUN, None),)), finished_run_dir(FIRST_RUN), later) == SECOND_RUN
+    )
 
 
 def test_a_reset_without_a_start_time_is_still_a_fork_point() -> None:
     undated = finished_run_dir(FIRST_RUN)
     assert undated.manifest is not None
-    assert more(away(21, made=BEGAN), replace(undated, pin=replace(undated.manifest, started=""))) == FIRST_RUN
+    assert more(away(21, made=BEGAN), replace(undated, manifest=replace(undated.manifest, started=""))) == FIRST_RUN
 
 
 def test_a_reset_without_a_recorded_term_is_still_a_fork_point() -> None:
@@ -243,7 +247,7 @@ def test_a_cluster_below_a_resets_term_or_revision_was_rebootstrapped(
     keep: RunDir, said: list[tuple[int, int]], run: str | None
 ) -> None:
     nodes = [replace(serving(*each), host=replace(serving(*each).host, name=f"n{at}")) for at, each in enumerate(said)]
-    assert find_run_before_rebootstrap(survey(*nodes, node(2, keeps=(keep,)))) == run
+    assert find_run_before_rebootstrap(survey(*nodes, node(2, run_dirs=(keep,)))) == run
 
 
 @pytest.mark.parametrize(
@@ -265,7 +269,7 @@ def test_a_later_reset_does_not_hide_a_term_that_went_down(second: RunDir, run: 
     """A snapshot was restored by hand between two reseeds, and the second reseed raised the term again."""
     assert (
         find_run_before_rebootstrap(
-            survey(serving(3 * MARGIN, 21), node(2, keeps=(finished_run_dir(FIRST_RUN), second)))
+            survey(serving(3 * MARGIN, 21), node(2, run_dirs=(finished_run_dir(FIRST_RUN), second)))
         )
         == run
     )
@@ -289,5 +293,5 @@ def test_a_write_that_is_only_in_a_returned_members_wal_is_compared_by_its_index
 def test_a_reseed_that_fell_back_on_its_own_padded_log_is_no_rebootstrap(last, run):
     first = replace(FORK_PROOF, term=NEW_TERM + CAMPAIGNS, last=30, index=32, bump=1000)
     second = replace(FORK_PROOF, revision=1020, term=2 * NEW_TERM, ended=NEW_TERM, last=last)
-    keeps = (finished_run_dir(FIRST_RUN, first), finished_run_dir(SECOND_RUN, second))
-    assert find_run_before_rebootstrap(survey(serving(3 * MARGIN, 1021), node(2, keeps=keeps))) == run
+    run_dirs = (finished_run_dir(FIRST_RUN, first), finished_run_dir(SECOND_RUN, second))
+    assert find_run_before_rebootstrap(survey(serving(3 * MARGIN, 1021), node(2, run_dirs=run_dirs))) == run

@@ -154,8 +154,8 @@ def test_a_wal_that_diverges_from_one_healthy_member_is_ahead() -> None:
 @pytest.mark.parametrize("part", ["original", "partial", "work", "booted", "reset"])
 def test_a_reset_that_moved_data_must_be_undone_before_recovering_from_another_side(part: str) -> None:
     def advice(kind: str, *, in_place: bool = True, **parts: bool) -> str:
-        pin = RunManifest(RUN, "prod", "etcd2", "2026-01-01T00:00:00Z", kind)
-        chief = node(2, log(2, [(1, 3), (3, 9)]), keeps=(RunDir(RUN, "/k", pin, containers=True, **parts),))  # type: ignore[arg-type]
+        manifest = RunManifest(RUN, "prod", "etcd2", "2026-01-01T00:00:00Z", kind)
+        chief = node(2, log(2, [(1, 3), (3, 9)]), run_dirs=(RunDir(RUN, "/k", manifest, containers=True, **parts),))  # type: ignore[arg-type]
         assert chief.data is not None
         chief = replace(chief, data=replace(chief.data, has_member=in_place))
         sides = (History((node(1, written(1, 9)),)), History((chief,)))
@@ -172,8 +172,8 @@ def test_a_reset_that_moved_data_must_be_undone_before_recovering_from_another_s
 
 def test_undo_is_not_the_first_advice_while_the_runs_survivor_is_unreachable() -> None:
     """The writes that clients made on the survivor since the run are unknown."""
-    pin = RunManifest(RUN, "prod", "etcd3", "2026-01-01T00:00:00Z", "reset")
-    one = node(1, written(1, 9), keeps=(RunDir(RUN, "/k", pin, containers=True, original=True),))
+    manifest = RunManifest(RUN, "prod", "etcd3", "2026-01-01T00:00:00Z", "reset")
+    one = node(1, written(1, 9), run_dirs=(RunDir(RUN, "/k", manifest, containers=True, original=True),))
     assert one.data is not None
     one = replace(one, data=replace(one.data, has_member=False))
     other, away = node(2, log(2, [(1, 3), (3, 9)])), node(3, containers=(), reachable=False)
@@ -187,8 +187,8 @@ def test_undo_is_not_the_first_advice_while_the_runs_survivor_is_unreachable() -
 
 
 def test_no_undo_is_advised_for_diverged_data_on_a_host_that_joined_the_run() -> None:
-    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-    joined = node(2, log(2, [(1, 3), (3, 9)]), keeps=(RunDir(RUN, "/k", pin, containers=True, original=True),))
+    manifest = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    joined = node(2, log(2, [(1, 3), (3, 9)]), run_dirs=(RunDir(RUN, "/k", manifest, containers=True, original=True),))
     sides = (History((node(1, written(1, 9)),)), History((joined,)))
     assert "undo" not in diverged_histories_finding(survey(*sides[0].nodes, joined), sides).advice
 
@@ -413,7 +413,7 @@ def kept(survivor: str, kind: str = "reset", **more: Any) -> RunDir:
 def moved(there: NodeFacts, keep: RunDir) -> NodeFacts:
     """The node, its data in that directory and none in place."""
     assert there.data is not None
-    return replace(there, keeps=(keep,), data=replace(there.data, has_member=False))
+    return replace(there, run_dirs=(keep,), data=replace(there.data, has_member=False))
 
 
 def way_from(*nodes: NodeFacts, beside: tuple[NodeFacts, ...] = ()) -> str:
@@ -422,13 +422,13 @@ def way_from(*nodes: NodeFacts, beside: tuple[NodeFacts, ...] = ()) -> str:
 
 
 def test_a_runs_backup_can_be_ahead_even_if_its_host_is_healthy() -> None:
-    chief = replace(serves(3, log=written(3, 40)), keeps=(kept("etcd3"),))
+    chief = replace(serves(3, log=written(3, 40)), run_dirs=(kept("etcd3"),))
     assert find_nodes_ahead_of_cluster(survey(serves(1), chief)) == (chief,)
 
 
 def test_a_member_that_missed_a_reset_is_compared_with_the_fork_point() -> None:
     """The reset was at revision 8, and the cluster is now at revision 10 and index 20."""
-    chief = replace(serves(1), members=members(1), keeps=(kept("etcd1", proof=PROOF, finished=True),))
+    chief = replace(serves(1), members=members(1), run_dirs=(kept("etcd1", proof=PROOF, finished=True),))
     longer = node(3, written(3, 40), db=database(8, applied=43), containers=DOWN)
     assert find_nodes_ahead_of_cluster(survey(chief, longer)) == ()
     richer = node(3, written(3, 9), db=database(9, applied=12), containers=DOWN)
@@ -458,7 +458,7 @@ def test_two_clusters_are_ranked_unless_one_serves_or_comes_from_a_restore(
     keep = RunDir(
         RUN, "/k", RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "restore", restored=note), finished=True
     )
-    first = replace(serves(1), keeps=(keep,), status=replace(serves(1).status, healthy=is_serving))
+    first = replace(serves(1), run_dirs=(keep,), status=replace(serves(1).status, healthy=is_serving))
     seen = survey(first, node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
     assert several_clusters_finding(seen, [History((each,)) for each in seen.nodes]).message.endswith(told)
 
@@ -479,9 +479,9 @@ def test_the_advice_does_not_wait_for_the_unreachable_survivor_of_a_repair() -> 
     ("there", "typed"),
     [
         (moved(node(1, written(1, 9)), kept("etcd1", finished=True, stale=True)), "mv /k/original /k/given-up"),
-        (node(1, written(1, 9), keeps=(kept("etcd1", finished=True),)), "mv /var/lib/etcd/member "),
+        (node(1, written(1, 9), run_dirs=(kept("etcd1", finished=True),)), "mv /var/lib/etcd/member "),
         (
-            node(1, written(1, 9), keeps=(kept("etcd1", proof=PROOF, finished=True, stale=True),)),
+            node(1, written(1, 9), run_dirs=(kept("etcd1", proof=PROOF, finished=True, stale=True),)),
             "mv /var/lib/etcd/member ",
         ),
     ],
@@ -560,7 +560,7 @@ def test_a_member_is_said_to_have_lost_writes_only_if_a_record_explains_them(las
     """An earlier release records no index, and a cluster in a lower term than the recovery's began on wiped disks."""
     record = finished_run_dir(RUN, replace(FORK_PROOF, last=last))
     said = replace(status(1, healthy=True, leader=1, term=term, commit=99), revision=90)
-    live = node(1, status=said, members=members(1), keeps=(record,))
+    live = node(1, status=said, members=members(1), run_dirs=(record,))
     back = node(2, replace(log(2, [(4, 33)]), last_write=33), db=database(23, applied=33), containers=DOWN)
     found = ahead_of_cluster_finding(survey(live, back), [back])
     assert ("etcd2 has writes that run abcd could not recover" in found.message) is explained

@@ -26,14 +26,16 @@ def unit(**state):
 
 
 def host(marks=None, kind="restore", number=1, **facts):
-    return node(number, log(number, [(2, 20)]), keeps=(reset_run_dir("r1", kind, **RECORDED | (marks or {})),), **facts)
+    return node(
+        number, log(number, [(2, 20)]), run_dirs=(reset_run_dir("r1", kind, **RECORDED | (marks or {})),), **facts
+    )
 
 
 @pytest.mark.parametrize(
     ("marks", "facts", "has_changed"),
     [
         ({}, {}, False),
-        ({}, {"containers": (OWN, made_by("r1", Role.QUARANTINE), made_by("r0", Role.MEMBER))}, False),
+        ({}, {"containers": (OWN, made_by("r1", Role.ISOLATED), made_by("r0", Role.MEMBER))}, False),
         ({}, {"containers": (container("exited"),)}, False),
         ({"began_stopping": True}, {}, False),
         ({"began_stopping": True, "ran": frozenset()}, {"containers": (container("exited"),)}, False),
@@ -72,7 +74,7 @@ def test_an_idle_restore_is_open_only_for_the_restore_that_may_resume_it(first, 
     seen = survey(first, host(number=2))
     for each in (seen, mark_idle_restores_undone(seen)):
         assert (find_open_run(each) is None) is is_idle
-        assert is_left_by_idle_restore(each, made_by("r1", Role.QUARANTINE)) is is_idle
+        assert is_left_by_idle_restore(each, made_by("r1", Role.ISOLATED)) is is_idle
         assert not is_left_by_idle_restore(each, OWN)
     assert find_open_run(seen, with_idle_restores=True).run == "r1"
     assert mark_idle_restores_undone(seen).nodes[0].run_dirs[0].is_withdrawn is is_idle
@@ -112,9 +114,9 @@ def test_an_undo_is_hidden_only_from_its_own_raise_or_from_a_recovery_without_a_
     options, is_raise_over, is_open
 ):
     raising = reset_run_dir("r2", finished=is_raise_over)
-    raising = replace(raising, pin=replace(raising.pin, undoes="r1"))
+    raising = replace(raising, manifest=replace(raising.manifest, undoes="r1"))
     first = host({"undoing": True})
-    seen = survey(replace(first, keeps=(*first.run_dirs, raising)), node(2, reachable=False))
+    seen = survey(replace(first, run_dirs=(*first.run_dirs, raising)), node(2, reachable=False))
     undone, later = mark_stale_runs_finished(seen, options).nodes[0].run_dirs
     assert (undone.undoing, undone.undone, later.undone) == (is_open, not is_open, False)
 
@@ -124,5 +126,5 @@ def test_a_restore_that_one_host_marks_as_finished_is_not_idle():
 
 
 def test_withdrawing_a_run_leaves_the_other_runs_open():
-    both = node(1, log(1, [(2, 20)]), keeps=(reset_run_dir("r1", "restore"), reset_run_dir("r2")))
+    both = node(1, log(1, [(2, 20)]), run_dirs=(reset_run_dir("r1", "restore"), reset_run_dir("r2")))
     assert [each.undone for each in mark_run_withdrawn(survey(both), "r1").nodes[0].run_dirs] == [True, False]

@@ -36,8 +36,8 @@ RUN = "r20260101T000000Z-abcd"
 
 
 def opened(**more: object) -> RunDir:
-    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", (), "")
-    return replace(RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin), **more)  # type: ignore[arg-type]
+    manifest = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", (), "")
+    return replace(RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", manifest), **more)  # type: ignore[arg-type]
 
 
 def called(name: str, number: int = 1) -> NodeFacts:
@@ -82,7 +82,7 @@ def test_a_hosts_container_setting_overrides_the_fleets() -> None:
 @pytest.mark.parametrize("before", ["etcd1", "prod-etcd-1"])
 def test_a_container_fenced_by_an_open_run_keeps_its_original_name(before: str) -> None:
     aside = container("exited", name=f"{before}.fleetrecover-{RUN}", restart_policy="no")
-    one = node(1, containers=(aside,), keeps=(opened(names={aside.id: before}),))
+    one = node(1, containers=(aside,), run_dirs=(opened(names={aside.id: before}),))
     assert own_container(survey(one), one) is aside
     assert own_instance_name(survey(one), one) == before
 
@@ -91,8 +91,8 @@ def test_a_joining_container_under_the_original_name_is_not_the_nodes_own() -> N
     aside = container("exited", name=f"etcd1.fleetrecover-{RUN}", restart_policy="no")
     labels = {RUN_LABEL: RUN, ROLE_LABEL: Role.JOINING.value}
     joiner = container(id="j" * 64, name="etcd1", labels=labels)
-    keeps = (opened(names={aside.id: "etcd1"}),)
-    one = node(1, containers=mark_permanent_containers((aside, joiner), keeps), keeps=keeps)
+    run_dirs = (opened(names={aside.id: "etcd1"}),)
+    one = node(1, containers=mark_permanent_containers((aside, joiner), run_dirs), run_dirs=run_dirs)
     assert own_container(survey(one), one) is one.containers[0]
     assert container_with_proper_name(survey(one), one) is one.containers[1]
 
@@ -102,13 +102,13 @@ def test_the_running_container_is_the_nodes_own_before_and_after_the_fence(fence
     """After the fence, only the run's record distinguishes it from a newer leftover container."""
     lives = container(id="a" * 64, name="etcd1", created="2025-01-01T00:00:00Z")
     idle = container("exited", id="b" * 64, name="etcd1-copy", restart_policy="no", created="2026-01-01T00:00:00Z")
-    keeps: tuple[RunDir, ...] = ()
+    run_dirs: tuple[RunDir, ...] = ()
     if fenced:
-        keeps = (
+        run_dirs = (
             opened(names={lives.id: "etcd1", idle.id: "etcd1-copy"}, policies={lives.id: "always", idle.id: "no"}),
         )
         lives = replace(lives, name=f"etcd1.fleetrecover-{RUN}", state="exited", restart_policy="no")
-    one = node(1, containers=(idle, lives), keeps=keeps)
+    one = node(1, containers=(idle, lives), run_dirs=run_dirs)
     assert own_container(survey(one), one) is lives
     assert own_instance_name(survey(one), one) == "etcd1"
 
@@ -169,7 +169,7 @@ def test_the_container_name_is_not_cached_for_a_node_that_changed() -> None:
     assert [own_instance_name(seen, each) for each in (seen.nodes[0], called("green"))] == ["blue", "green"]
 
 
-@pytest.mark.parametrize(("role", "name"), [(Role.JOINING, "green"), (Role.MEMBER, "green"), (Role.QUARANTINE, "blue")])
+@pytest.mark.parametrize(("role", "name"), [(Role.JOINING, "green"), (Role.MEMBER, "green"), (Role.ISOLATED, "blue")])
 def test_a_host_keeps_the_container_name_under_which_a_run_added_it(role: Role, name: str) -> None:
     two = node(2, containers=(container(name="green", labels={RUN_LABEL: RUN, ROLE_LABEL: role.value}),))
     assert own_instance_name(survey(called("blue"), two), two) == name

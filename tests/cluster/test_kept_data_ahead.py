@@ -40,7 +40,7 @@ def beyond(
     """Of what host 2 keeps of a run; host 3 has the directories of others."""
     mine = mine or finished_run_dir(run, FORK_PROOF if run == FIRST_RUN else LATER)
     return compare_backups_with_cluster(
-        survey(by or serves(), node(2, keeps=(replace(mine, kept=(found,)),)), node(3, keeps=others)), run
+        survey(by or serves(), node(2, run_dirs=(replace(mine, kept=(found,)),)), node(3, run_dirs=others)), run
     )
 
 
@@ -232,13 +232,13 @@ def test_a_backup_with_a_higher_term_than_the_cluster_cannot_be_compared() -> No
     ahead = data("discarded-1", term=3 * NEW_TERM)
     assert "later Raft term" in beyond(ahead).unknown[0]
     lags = replace(serves(), host=replace(serves().host, name="n4"))
-    late = survey(serves(3 * NEW_TERM), lags, node(2, keeps=(replace(finished_run_dir(FIRST_RUN), kept=(ahead,)),)))
+    late = survey(serves(3 * NEW_TERM), lags, node(2, run_dirs=(replace(finished_run_dir(FIRST_RUN), kept=(ahead,)),)))
     assert count(compare_backups_with_cluster(late, FIRST_RUN)) == (0, 0)
 
 
 def test_the_part_that_is_furthest_ahead_is_named() -> None:
     parts = (data(revision=22), data("withdrawn", revision=24), data("withdrawn-2", revision=24))
-    seen = survey(serves(), node(2, keeps=(replace(finished_run_dir(FIRST_RUN), kept=parts),)))
+    seen = survey(serves(), node(2, run_dirs=(replace(finished_run_dir(FIRST_RUN), kept=parts),)))
     found = compare_backups_with_cluster(seen, FIRST_RUN)
     assert (found.count, found.where) == (4, "/k/withdrawn on etcd2")
     assert compare_backups_with_cluster(seen, FIRST_RUN, originals_only=True).where == "/k/original on etcd2"
@@ -283,7 +283,7 @@ def test_keys_that_clients_changed_after_a_recovery_do_not_block_clean() -> None
     assert count(returned(live(1, 2, 7), unmatched=5, applied=29)) == (0, 0)
     source = replace(finished_run_dir(FIRST_RUN, RESET_PROOF), kept=(data(voters=VOTERS, applied=30, unmatched=5),))
     behind = replace(source, kept=(data(voters=VOTERS, revision=15, applied=24, written=24, unmatched=5),))
-    seen = survey(replace(live(1, 7, 8, revision=RAISED + 100), keeps=(source,)), node(2, keeps=(behind,)))
+    seen = survey(replace(live(1, 7, 8, revision=RAISED + 100), run_dirs=(source,)), node(2, run_dirs=(behind,)))
     assert count(compare_backups_with_cluster(seen, FIRST_RUN)) == (0, 0)
 
 
@@ -312,14 +312,16 @@ EMPTY = RunDir(FIRST_RUN, "/k", finished_run_dir(FIRST_RUN).manifest, finished=T
     ids=["nothing", "original", "discarded", "withdrawn", "work"],
 )
 def test_a_backup_that_was_not_probed_is_unknown_and_not_empty(there: RunDir, unknown: bool) -> None:
-    assert bool(compare_backups_with_cluster(survey(serves(), node(2, keeps=(there,))), FIRST_RUN).unknown) is unknown
+    assert (
+        bool(compare_backups_with_cluster(survey(serves(), node(2, run_dirs=(there,))), FIRST_RUN).unknown) is unknown
+    )
 
 
 # --- where the last data is left ---
 
 
-def holds(number: int, *keeps: RunDir, **more: Any) -> NodeFacts:
-    return node(number, keeps=tuple(replace(keep, proof=None) for keep in keeps), **more)
+def holds(number: int, *run_dirs: RunDir, **more: Any) -> NodeFacts:
+    return node(number, run_dirs=tuple(replace(keep, proof=None) for keep in run_dirs), **more)
 
 
 def test_the_latest_run_with_a_backup_is_advised_first() -> None:
@@ -395,7 +397,7 @@ PLACED = node(1, log(1, [(4, 30)]))
         pytest.param(node(1), replace(OPEN, proof=FORK_PROOF), True, id="nothing lies there"),
         pytest.param(PLACED, replace(OPEN, original=False), False, id="nothing was moved"),
         pytest.param(PLACED, replace(OPEN, finished=True), False, id="the run is over"),
-        pytest.param(PLACED, replace(OPEN, pin=None), False, id="nobody knows what run that is"),
+        pytest.param(PLACED, replace(OPEN, manifest=None), False, id="nobody knows what run that is"),
         pytest.param(
             PLACED,
             replace(finished_run_dir(FIRST_RUN, None, kind="restore"), finished=False),
@@ -426,7 +428,7 @@ def test_a_runs_backup_is_the_evidence_until_new_data_is_installed(there: NodeFa
     ],
 )
 def test_a_run_has_adopted_only_if_its_proven_copy_is_installed(there: NodeFacts, keep: RunDir, is_ours: bool) -> None:
-    assert is_reset_copy_installed(replace(there, keeps=(keep,)), FIRST_RUN) is is_ours
+    assert is_reset_copy_installed(replace(there, run_dirs=(keep,)), FIRST_RUN) is is_ours
     assert not is_reset_copy_installed(there, FIRST_RUN)
 
 
@@ -437,7 +439,7 @@ THREE = frozenset({1, 2, 3})
 def repaired(*earlier: RunDir, missed=(), **more: Any) -> BackupLead:
     """The lead of a backup that the repair SECOND_RUN made of a member that missed FIRST_RUN."""
     repair = finished_run_dir(SECOND_RUN, None, kind="repair")
-    repair = replace(repair, pin=replace(repair.manifest, missed=missed))
+    repair = replace(repair, manifest=replace(repair.manifest, missed=missed))
     found = data(**({"applied": 25, "commit": 27, "voters": THREE, "unmatched": 2} | more))
     cluster = serves(found=log(1, [(4, 30), (NEW_TERM, 170)]))
     return beyond(found, *earlier, run=SECOND_RUN, mine=repair, by=cluster)
@@ -497,8 +499,8 @@ def test_a_later_term_whose_writes_a_snapshot_hides_cannot_be_counted():
 
 
 def test_a_repairs_manifest_keeps_the_proofs_of_the_recoveries_that_were_missed():
-    pin = replace(finished_run_dir(SECOND_RUN, kind="repair").manifest, missed=((FIRST_RUN, RECORDED),))
-    assert parse_run_manifest(json.dumps(asdict(pin))) == pin
+    manifest = replace(finished_run_dir(SECOND_RUN, kind="repair").manifest, missed=((FIRST_RUN, RECORDED),))
+    assert parse_run_manifest(json.dumps(asdict(manifest))) == manifest
 
 
 def test_a_reset_of_an_earlier_release_cannot_vouch_for_writes_that_are_only_in_the_wal():
@@ -508,7 +510,7 @@ def test_a_reset_of_an_earlier_release_cannot_vouch_for_writes_that_are_only_in_
 
 def test_a_repair_may_be_undone_only_for_a_lead_that_no_recovery_explains():
     repair = finished_run_dir(SECOND_RUN, None, kind="repair", kept=(data(revision=150, commit=250, written=250),))
-    nodes = (serves(), node(2, keeps=(repair,)))
+    nodes = (serves(), node(2, run_dirs=(repair,)))
     refuse_undoing_repair(survey(*nodes), SECOND_RUN, "repair")
     with pytest.raises(Refused, match="cannot undo a repair"):
-        refuse_undoing_repair(survey(*nodes, node(3, keeps=(finished_run_dir(FIRST_RUN),))), SECOND_RUN, "repair")
+        refuse_undoing_repair(survey(*nodes, node(3, run_dirs=(finished_run_dir(FIRST_RUN),))), SECOND_RUN, "repair")

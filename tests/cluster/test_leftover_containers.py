@@ -12,9 +12,9 @@ from tests.fakes.surveys import container, node
 @pytest.mark.parametrize(
     ("role", "run", "resets", "left"),
     [
-        (Role.QUARANTINE, "r1", True, True),
-        (Role.QUARANTINE, "r2", True, False),
-        (Role.QUARANTINE, "r2", False, True),
+        (Role.ISOLATED, "r1", True, True),
+        (Role.ISOLATED, "r2", True, False),
+        (Role.ISOLATED, "r2", False, True),
         (Role.JOINING, "r2", False, False),
         (Role.JOINING, None, False, False),
     ],

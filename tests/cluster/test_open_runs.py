@@ -30,14 +30,14 @@ def closed(*nodes: NodeFacts) -> list[list[bool]]:
 @pytest.mark.parametrize("serves", [True, False])
 def test_a_run_that_was_undone_on_a_healthy_member_is_closed(serves: bool) -> None:
     """A host that was unreachable during the undo still shows the run as open."""
-    there = node(1, keeps=(reset_run_dir("r1", undone=True),), status=status(1, healthy=serves))
-    found = find_open_run(survey(there, node(2, keeps=(reset_run_dir("r1", original=True),))))
+    there = node(1, run_dirs=(reset_run_dir("r1", undone=True),), status=status(1, healthy=serves))
+    found = find_open_run(survey(there, node(2, run_dirs=(reset_run_dir("r1", original=True),))))
     assert (found is None) is serves
 
 
 def test_the_survivor_is_read_from_the_host_where_the_run_moved_data() -> None:
     moved, other = reset_run_dir("r1", original=True), reset_run_dir("r1", survivor="etcd2", started=LATE)
-    found = find_open_run(survey(node(1, keeps=(moved,)), node(2, keeps=(other,))))
+    found = find_open_run(survey(node(1, run_dirs=(moved,)), node(2, run_dirs=(other,))))
     assert found is not None and (found.survivor, found.nodes, found.has_moved_data) == (
         "etcd1",
         ("etcd1", "etcd2"),
@@ -47,9 +47,9 @@ def test_the_survivor_is_read_from_the_host_where_the_run_moved_data() -> None:
 
 def test_only_a_reset_that_has_moved_data_closes_earlier_repairs() -> None:
     repair = reset_run_dir("r1", "repair")
-    assert closed(node(1, keeps=(reset_run_dir("r2"),)), node(2, keeps=(repair,))) == [[False], [False]]
+    assert closed(node(1, run_dirs=(reset_run_dir("r2"),)), node(2, run_dirs=(repair,))) == [[False], [False]]
     assert closed(
-        node(1, keeps=(reset_run_dir("r2", original=True),)), node(2, keeps=(repair, reset_run_dir("r2")))
+        node(1, run_dirs=(reset_run_dir("r2", original=True),)), node(2, run_dirs=(repair, reset_run_dir("r2")))
     ) == [
         [False],
         [True, False],
@@ -58,7 +58,9 @@ def test_only_a_reset_that_has_moved_data_closes_earlier_repairs() -> None:
 
 def test_a_repair_that_became_a_reset_does_not_close_itself() -> None:
     assert (
-        closed(node(1, keeps=(reset_run_dir("r1", original=True),)), node(2, keeps=(reset_run_dir("r1", "repair"),)))
+        closed(
+            node(1, run_dirs=(reset_run_dir("r1", original=True),)), node(2, run_dirs=(reset_run_dir("r1", "repair"),))
+        )
         == [[False]] * 2
     )
 
@@ -76,7 +78,7 @@ def test_a_reseed_with_a_dead_survivor_stays_open_if_a_seeded_member_is_healthy(
     [("reset", "`fleetrecover recover`"), ("restore", "the same `fleetrecover snapshot restore` again")],
 )
 def test_the_finding_for_an_open_run_names_the_command_that_finishes_it(kind: str, again: str) -> None:
-    run = find_open_run(survey(node(1, keeps=(reset_run_dir("r1", kind),))), with_idle_restores=True)
+    run = find_open_run(survey(node(1, run_dirs=(reset_run_dir("r1", kind),))), with_idle_restores=True)
     assert run is not None
     told = open_run_finding(run)
     assert told.message == "run r1 (survivor etcd1, started 2026-01-01 10:00:00 UTC) is unfinished"
@@ -86,17 +88,17 @@ def test_the_finding_for_an_open_run_names_the_command_that_finishes_it(kind: st
 
 def test_a_run_is_reported_as_stale_only_if_it_is_stale_on_every_host() -> None:
     over = replace(reset_run_dir("r1"), stale=True)
-    nodes = [node(1, keeps=(replace(over, pin=None), reset_run_dir("r2"))), node(2, keeps=(over,))]
+    nodes = [node(1, run_dirs=(replace(over, manifest=None), reset_run_dir("r2"))), node(2, run_dirs=(over,))]
     [told] = stale_run_findings(survey(*nodes))
     assert (told.code, told.node) == ("outgrown-run", "etcd1")
     assert told.message.startswith("quorum is lost again: run r1 reset etcd1 and added voters")
-    assert stale_run_findings(survey(*nodes, node(3, keeps=(reset_run_dir("r1"),)))) == []
+    assert stale_run_findings(survey(*nodes, node(3, run_dirs=(reset_run_dir("r1"),)))) == []
 
 
 def test_an_interrupted_restore_is_reported_as_such_and_not_as_two_clusters() -> None:
     """It leaves the old cluster id on some nodes and the new one on others."""
     down = (container("exited"),)
-    first = node(1, log(1, [(2, 20)]), containers=down, keeps=(reset_run_dir("r1", "restore", original=True),))
+    first = node(1, log(1, [(2, 20)]), containers=down, run_dirs=(reset_run_dir("r1", "restore", original=True),))
     found = diagnose(survey(first, node(2, log(2, [(2, 20)], cluster=8), containers=down)), RecoverOptions())
     assert found.cause is not None and found.cause.code == "restore-open"
 
@@ -105,7 +107,7 @@ def test_a_survivor_missing_from_the_inventory_is_reported_as_possibly_renamed()
     down = (container("exited"),)
     for survivor, named, renamed in (("old", None, True), ("etcd1", "etcd2", False)):
         first = node(
-            1, log(1, [(2, 20)]), containers=down, keeps=(reset_run_dir("r1", survivor=survivor, original=True),)
+            1, log(1, [(2, 20)]), containers=down, run_dirs=(reset_run_dir("r1", survivor=survivor, original=True),)
         )
         second = node(2, log(2, [(2, 20)]), containers=down)
         cause = diagnose(survey(first, second, node(3, containers=down)), RecoverOptions(survivor=named)).cause
@@ -114,7 +116,7 @@ def test_a_survivor_missing_from_the_inventory_is_reported_as_possibly_renamed()
 
 
 def test_a_survivor_pinned_by_a_run_claims_no_wal_evidence() -> None:
-    run = find_open_run(survey(node(1, keeps=(reset_run_dir("r1"),))))
+    run = find_open_run(survey(node(1, run_dirs=(reset_run_dir("r1"),))))
     assert run is not None
     choice = _survivor_choice_of_run(run)
     assert (choice.survivor, choice.logs_needed, choice.logs_read, choice.voters) == ("etcd1", 0, 0, 0)
@@ -122,7 +124,7 @@ def test_a_survivor_pinned_by_a_run_claims_no_wal_evidence() -> None:
 
 def test_an_undo_that_has_begun_opens_a_finished_run_again() -> None:
     seen = survey(
-        node(1, keeps=(reset_run_dir("r1", undoing=True),)), node(2, keeps=(reset_run_dir("r1", finished=True),))
+        node(1, run_dirs=(reset_run_dir("r1", undoing=True),)), node(2, run_dirs=(reset_run_dir("r1", finished=True),))
     )
     found = find_open_run(seen)
     assert found is not None and (found.run, found.nodes) == ("r1", ("etcd1",))

@@ -39,19 +39,21 @@ def url(number: int) -> str:
     return f"https://{address(number)}:2380"
 
 
-def seats(*numbers: int, urls: dict[int, int] | None = None) -> tuple[ClusterMember, ...]:
+def members(*numbers: int, urls: dict[int, int] | None = None) -> tuple[ClusterMember, ...]:
     """Members 1 and up on the hosts of their numbers; by `urls` a member has the URL of another number."""
     return tuple(ClusterMember(n, f"etcd-n{n}", (url((urls or {}).get(n, n)),), False, f"n{n}") for n in numbers)
 
 
 def wrong(found: tuple[ClusterMember, ...], *numbers: int) -> list[MisplacedMember]:
     """Those of the seats that are to get the URL of their own number."""
-    return [MisplacedMember(seat, f"n{seat.id}", ("n9",), (url(seat.id),)) for seat in found if seat.id in numbers]
+    return [
+        MisplacedMember(member, f"n{member.id}", ("n9",), (url(member.id),)) for member in found if member.id in numbers
+    ]
 
 
 def played(found: tuple[ClusterMember, ...], made: tuple[PeerUrlChange, ...]) -> dict[int, tuple[str, ...]]:
     """The URLs after the changes; none of which may be refused."""
-    now = {seat.id: seat.peer_urls for seat in found}
+    now = {member.id: member.peer_urls for member in found}
     for change in made:
         others = {each for other, urls in now.items() if other != change.member.id for each in urls}
         assert not others & set(change.peer_urls), "Peer URLs already exists"
@@ -70,7 +72,7 @@ def played(found: tuple[ClusterMember, ...], made: tuple[PeerUrlChange, ...]) ->
     ],
 )
 def test_no_peer_url_update_collides_with_another_members_url(urls: dict[int, int], detours: int) -> None:
-    found = seats(1, 2, 3, 4, 5, urls=urls)
+    found = members(1, 2, 3, 4, 5, urls=urls)
     made, blocked = plan_peer_url_changes(wrong(found, *urls), found)
     assert not blocked
     assert played(found, made) == {n: (url(n),) for n in (1, 2, 3, 4, 5)}
@@ -78,7 +80,7 @@ def test_no_peer_url_update_collides_with_another_members_url(urls: dict[int, in
 
 
 def test_an_update_is_blocked_by_the_member_that_holds_the_url_unless_that_is_removed() -> None:
-    found = seats(1, 2, 3, urls={1: 9, 2: 1})
+    found = members(1, 2, 3, urls={1: 9, 2: 1})
     made, blocked = plan_peer_url_changes(wrong(found, 1), found)
     assert not made
     assert [(one.member.id, other.id) for one, other in blocked] == [(1, 2)]
@@ -187,24 +189,25 @@ def test_a_member_that_advertises_no_peer_url_must_be_updated_by_hand() -> None:
 
 def test_an_unknown_peer_address_is_accepted_while_the_member_is_healthy_beside_others() -> None:
     """Otherwise the advertised URL replaces it, and a member that advertises none is left alone."""
-    seat = ClusterMember(1, "etcd1", ("https://10.9.9.9:2380",), False, "etcd1")
+    member = ClusterMember(1, "etcd1", ("https://10.9.9.9:2380",), False, "etcd1")
     told, mute = (
         surveys.node(1, log(1, [(2, 9)]), containers=(each,)) for each in (make_container(1, 3), surveys.container())
     )
     serves = replace(told, status=surveys.status(1, healthy=True))
     assert (
-        find_misplaced_members(surveys.survey(serves), (seat,))
-        == find_misplaced_members(surveys.survey(told), (seat,), sure=True)
+        find_misplaced_members(surveys.survey(serves), (member,))
+        == find_misplaced_members(surveys.survey(told), (member,), sure=True)
         == ()
     )
-    assert find_misplaced_members(surveys.survey(told), (seat,)) == find_misplaced_members(
-        surveys.survey(serves), (seat,), sole_member_hosts=("etcd1",)
+    assert find_misplaced_members(surveys.survey(told), (member,)) == find_misplaced_members(
+        surveys.survey(serves), (member,), sole_member_hosts=("etcd1",)
     )
-    [one] = find_misplaced_members(surveys.survey(told), (seat,), sole_member_hosts=("etcd1",))
+    [one] = find_misplaced_members(surveys.survey(told), (member,), sole_member_hosts=("etcd1",))
     assert (one.host, one.named, one.wanted) == ("etcd1", ("10.9.9.9",), (url(1),))
-    assert find_misplaced_members(surveys.survey(mute), (seat,), sole_member_hosts=("etcd1",)) == ()
+    assert find_misplaced_members(surveys.survey(mute), (member,), sole_member_hosts=("etcd1",)) == ()
     assert (
-        find_misplaced_members(surveys.survey(told), (replace(seat, peer_urls=()),), sole_member_hosts=("etcd1",)) == ()
+        find_misplaced_members(surveys.survey(told), (replace(member, peer_urls=()),), sole_member_hosts=("etcd1",))
+        == ()
     )
 
 
@@ -212,8 +215,8 @@ def test_an_unknown_peer_address_is_accepted_while_the_member_is_healthy_beside_
 def test_a_member_is_displaced_only_if_healthy_members_run_at_all_its_urls(serves: bool, gone: tuple[int, ...]) -> None:
     lost = ClusterMember(9, "", ("https://10.0.0.1:2380", "https://10.0.0.2:2380"), False, None)
     there = [surveys.node(n, log(n, [(2, 9)]), status=surveys.status(n, healthy=n == 1 or serves)) for n in (1, 2)]
-    found = find_displaced_members(surveys.survey(*there), (*seats(1, 2), lost))
-    assert tuple(seat.id for seat in found) == gone
+    found = find_displaced_members(surveys.survey(*there), (*members(1, 2), lost))
+    assert tuple(member.id for member in found) == gone
 
 
 def known(seen: Survey) -> tuple[ClusterMember, ...]:
@@ -233,7 +236,7 @@ def test_a_quorum_with_swapped_members_can_elect_only_an_up_to_date_member_on_it
     assert can_elect_leader(seen, found, ("n1", "n3", "n4"))
     assert can_elect_leader(seen, found, ("n3", "n4", "n5"))
     assert not can_elect_leader(seen, found, ("n3", "n4"))
-    assert can_elect_leader(seen, [replace(seat, learner=seat.id > 3) for seat in found], ("n1", "n3")), (
+    assert can_elect_leader(seen, [replace(member, learner=member.id > 3) for member in found], ("n1", "n3")), (
         "two of three voters"
     )
     # a leader that is where it belongs hears all, but must have a log that they vote for
@@ -332,22 +335,22 @@ def test_a_member_with_an_unknown_location_is_not_misplaced() -> None:
     there = surveys.survey(*(surveys.node(n, log(n, [(2, 9)])) for n in (1, 2)))
     second = ClusterMember(2, "etcd2", (url(1),), False, "etcd2")
     assert [one.host for one in find_misplaced_members(there, [second])] == ["etcd2"]
-    for seat in (
+    for member in (
         replace(second, host=None),
         replace(second, peer_urls=()),
         replace(second, peer_urls=(url(2),)),
         replace(second, peer_urls=(url(1), url(2))),
         replace(second, id=7),
     ):
-        assert find_misplaced_members(there, [seat]) == ()
+        assert find_misplaced_members(there, [member]) == ()
 
 
 def test_an_unhealthy_member_at_an_unknown_address_is_misplaced() -> None:
     """An address that its own command advertises is not unknown."""
-    seat = ClusterMember(2, "etcd-n2", ("https://192.168.0.2:2380",), False, "etcd2")
+    member = ClusterMember(2, "etcd-n2", ("https://192.168.0.2:2380",), False, "etcd2")
     own = make_container(2, 3)
     assert own.config is not None
-    both = replace(own, config=replace(own.config, advertise_peer_urls=(url(2), *seat.peer_urls)))
+    both = replace(own, config=replace(own.config, advertise_peer_urls=(url(2), *member.peer_urls)))
     ill = surveys.node(2, log(2, [(2, 9)]), containers=(own,))
     for there, sure, wrong in (
         (ill, False, True),
@@ -355,18 +358,20 @@ def test_an_unhealthy_member_at_an_unknown_address_is_misplaced() -> None:
         (replace(ill, status=surveys.status(2, healthy=True)), False, False),
         (replace(ill, containers=(both,)), False, False),
     ):
-        assert bool(find_misplaced_members(surveys.survey(surveys.node(1), there), [seat], sure=sure)) is wrong
+        assert bool(find_misplaced_members(surveys.survey(surveys.node(1), there), [member], sure=sure)) is wrong
 
 
 def test_a_member_without_an_advertised_url_gets_no_update() -> None:
-    found = seats(1, 2, urls={1: 9})
+    found = members(1, 2, urls={1: 9})
     [one] = wrong(found, 1)
     assert plan_peer_url_changes([replace(one, wanted=())], found) == ((), ())
 
 
 def test_a_member_on_a_temporary_url_gets_no_second_one() -> None:
-    found = seats(1, 2, urls={1: 2, 2: 1})
-    aside = tuple(replace(seat, peer_urls=("https://10.0.0.1:02380",)) if seat.id == 1 else seat for seat in found)
+    found = members(1, 2, urls={1: 2, 2: 1})
+    aside = tuple(
+        replace(member, peer_urls=("https://10.0.0.1:02380",)) if member.id == 1 else member for member in found
+    )
     made, blocked = plan_peer_url_changes(wrong(aside, 1, 2), aside)
     assert [change.member.id for change in made] == [2, 1] and not blocked
 
@@ -377,8 +382,8 @@ def test_a_temporary_url_has_the_same_host_and_port(host: str) -> None:
 
 
 def test_a_member_left_on_a_temporary_url_is_still_misplaced() -> None:
-    seat = replace(seats(1)[0], peer_urls=(temporary_peer_url(url(1)),))
-    [found] = find_misplaced_members(FakeFleet.broken(1).survey(), [seat])
+    member = replace(members(1)[0], peer_urls=(temporary_peer_url(url(1)),))
+    [found] = find_misplaced_members(FakeFleet.broken(1).survey(), [member])
     assert (found.host, found.named, found.wanted) == ("n1", (address(1),), (url(1),))
 
 
@@ -421,19 +426,19 @@ def test_an_empty_data_directory_proves_nothing_if_the_container_runtime_is_down
 ) -> None:
     """Its container may have the data elsewhere."""
     seen = surveys.survey(surveys.node(1, status=surveys.status(2, healthy=True)), surveys.node(2, cli_version=engine))
-    one, two = seats(1, 2)
+    one, two = members(1, 2)
     assert [
-        seat.id for seat in find_displaced_members(seen, [replace(one, host=None), replace(two, host="etcd1")])
+        member.id for member in find_displaced_members(seen, [replace(one, host=None), replace(two, host="etcd1")])
     ] == nowhere
 
 
 def test_a_members_own_url_does_not_block_its_update() -> None:
-    found = (replace(seats(1)[0], peer_urls=(url(1), url(9))),)
+    found = (replace(members(1)[0], peer_urls=(url(1), url(9))),)
     assert plan_peer_url_changes(wrong(found, 1), found) == ((PeerUrlChange(found[0], "n1", (url(1),)),), ())
 
 
 def test_an_update_that_waits_for_a_blocked_update_is_blocked_too() -> None:
-    found = seats(1, 2, 3, urls={1: 9, 2: 1, 3: 2})
+    found = members(1, 2, 3, urls={1: 9, 2: 1, 3: 2})
     _, blocked = plan_peer_url_changes(wrong(found, 1, 2), found)
     assert {(one.member.id, other.id) for one, other in blocked} == {(1, 2), (2, 3)}
 

@@ -55,7 +55,7 @@ def test_there_is_a_post_reset_membership_only_for_an_unhealthy_survivor_with_ot
         (node(3), "", ["etcd2", "etcd3"], [], True),
         (node(3, reachable=False, cli_version=None), "", ["etcd2"], [3], True),
         (node(3), "etcd3", ["etcd2"], [], True),
-        (node(3, keeps=(reseed_run_dir(RESET, undone=True),)), "", ["etcd2"], [], True),
+        (node(3, run_dirs=(reseed_run_dir(RESET, undone=True),)), "", ["etcd2"], [], True),
     ],
     ids=["at hand", "away", "declared dead", "taken out by an undo"],
 )
@@ -64,14 +64,14 @@ def test_each_added_voter_is_reachable_or_awaited_unless_it_is_dead_or_undone(
 ) -> None:
     found = post_reset_membership(survey(reset_survivor(), node(2), three), frozenset({dead} - {""}), RUN, "etcd1")
     assert found is not None
-    assert ([*found.at_hand], [seat.id for seat in found.away], found.can_form_quorum) == (at_hand, away, enough)
+    assert ([*found.at_hand], [member.id for member in found.away], found.can_form_quorum) == (at_hand, away, enough)
     assert not found.is_quorum_lost_for_good
 
 
 def test_voters_without_a_host_are_awaited_and_quorum_is_lost_once_they_are_declared_dead() -> None:
     seen = survey(reset_survivor(voters=(1, 2, 98, 99)), node(2))
     found = post_reset_membership(seen, frozenset(), RUN, "etcd1")
-    assert found is not None and [seat.id for seat in found.away] == [98, 99]
+    assert found is not None and [member.id for member in found.away] == [98, 99]
     assert (found.voters, found.can_form_quorum, found.is_quorum_lost_for_good) == (4, False, False)
     found = post_reset_membership(seen, frozenset({"62", "63"}), RUN, "etcd1")
     assert found is not None and found.is_quorum_lost_for_good
@@ -255,7 +255,7 @@ def test_a_survivor_with_the_term_of_an_earlier_reseed_is_not_replaced() -> None
 
 
 def test_the_staged_copy_is_advised_if_the_survivor_lost_its_data_after_an_undo() -> None:
-    seen = survey(node(1, keeps=(reseed_run_dir(undone=True),)), staged_node())
+    seen = survey(node(1, run_dirs=(reseed_run_dir(undone=True),)), staged_node())
     assert lost_survivor_advice(seen, frozenset(), RESEEDS).startswith("its data is already staged on etcd3")
 
 

@@ -15,13 +15,13 @@ def test_after_all_runs_are_finished_the_current_policy_is_the_original() -> Non
     first = reset_run_dir("r1", finished=True, policies={ID: "always"}, names={ID: "etcd"})
     second = reset_run_dir("r2", finished=True, policies={ID: "no"}, names={ID: ASIDE})
     own = container(restart_policy="unless-stopped")
-    assert original_restart_policy(node(1, containers=(own,), keeps=(first, second)), own) == "unless-stopped"
+    assert original_restart_policy(node(1, containers=(own,), run_dirs=(first, second)), own) == "unless-stopped"
 
 
 def test_a_policy_recorded_while_another_run_had_fenced_the_container_is_ignored() -> None:
     own = container("exited", name=ASIDE, restart_policy="no")
     later = reset_run_dir("r2", policies={ID: "no"}, names={ID: ASIDE})
-    assert original_restart_policy(node(1, containers=(own,), keeps=(later,)), own) == "always"
+    assert original_restart_policy(node(1, containers=(own,), run_dirs=(later,)), own) == "always"
 
 
 @pytest.mark.parametrize(("has", "meant"), [("no", "always"), ("unless-stopped", "unless-stopped")])

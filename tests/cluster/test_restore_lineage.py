@@ -41,10 +41,10 @@ def kept(
     run: str, note: Restored, cluster: int, revision: int, written: int, part: str = "original", **more: bool
 ) -> RunDir:
     """The directory of a restore, with data of a cluster."""
-    pin = RunManifest(run, "prod", "n1", "2026-01-01T00:00:00Z", "restore", restored=note)
+    manifest = RunManifest(run, "prod", "n1", "2026-01-01T00:00:00Z", "restore", restored=note)
     voters = frozenset(VOTERS.get(cluster, (7,)))
     data = KeptData(f"/d/{run}/{part}", revision, written, written, cluster, 1, voters, written=written)
-    return replace(RunDir(run, f"/d/{run}", pin, finished=True, kept=(data,)), **more)  # type: ignore[arg-type]
+    return replace(RunDir(run, f"/d/{run}", manifest, finished=True, kept=(data,)), **more)  # type: ignore[arg-type]
 
 
 def test_a_snapshots_raised_revision_does_not_clear_a_backup_with_other_keys() -> None:
@@ -58,9 +58,9 @@ def test_a_snapshots_raised_revision_does_not_clear_a_backup_with_other_keys() -
     assert "at least 3 keys" in unknown(raised, 3)[0]
 
 
-def serving(cluster: int, revision: int, *keeps: RunDir) -> Survey:
+def serving(cluster: int, revision: int, *run_dirs: RunDir) -> Survey:
     said = replace(surveys.status(VOTERS[cluster][0], healthy=True), cluster_id=cluster, revision=revision, commit=99)
-    return survey(surveys.node(1, status=said, members=members(*VOTERS[cluster]), keeps=keeps))
+    return survey(surveys.node(1, status=said, members=members(*VOTERS[cluster]), run_dirs=run_dirs))
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ def paths(data: Path) -> RunPaths:
 
 
 def keep(data: Path, paths: RunPaths, work: Path, need: int = 4096) -> Action:
-    return actions.back_up_to_work_dir(Containers("true").quiet, paths, str(data), work_dir=str(work), need=need)
+    return actions.back_up_to_work_dir(Containers("true").in_use_guard, paths, str(data), work_dir=str(work), need=need)
 
 
 # --- --work-dir --------------------------------------------------------------------------------------------------------
@@ -74,16 +74,16 @@ def test_a_backup_in_the_work_dir_is_restored_by_a_repeatable_undo(data: Path, p
     assert not (data / "member").exists()
     assert content(work / "r1" / "original" / "member") == before == content(Path(paths.path_of("partial")) / "member")
     assert (work / "r1").stat().st_mode & 0o777 == 0o700
-    [kept] = seen(data).keeps
+    [kept] = seen(data).run_dirs
     assert kept.original and kept.partial and kept.elsewhere == str(work / "r1" / "original")
     Path(paths.path_of("partial")).rename(paths.path_of("reset"))
     (Path(paths.path_of("reset")) / "member" / "new").write_text("written by the reset")
     assert sh(actions.install_verified_copy(paths, str(data))) == 0
     for _ in range(2):
-        assert sh(actions.restore_original_data(Containers("true").quiet, paths, str(data))) == 0
+        assert sh(actions.restore_original_data(Containers("true").in_use_guard, paths, str(data))) == 0
     assert content(data / "member") == before
     assert "new" in content(work / "r1" / "withdrawn" / "member")
-    [kept] = seen(data).keeps
+    [kept] = seen(data).run_dirs
     assert not kept.original
     assert kept.elsewhere_bytes > 0
     assert sh(actions.remove_run(paths)) == 0
@@ -98,7 +98,7 @@ def test_undo_of_a_work_dir_run_before_installation_removes_only_the_runs_copies
     work.mkdir()
     assert sh(keep(data, paths, work)) == 0
     (Path(paths.path_of("partial")) / "member" / "wal" / "0.wal").write_text("its commit was raised")
-    assert sh(actions.restore_original_data(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.restore_original_data(Containers("true").in_use_guard, paths, str(data))) == 0
     assert content(data / "member") == before
     assert not Path(paths.path_of("partial")).exists()
 
@@ -110,9 +110,9 @@ def test_an_interrupted_copy_to_the_work_dir_does_not_count_as_a_backup(
     before, work = content(data / "member"), tmp_path / "spare"
     (work / "r1" / "original.new" / "member").mkdir(parents=True)
     Path(paths.path_of("original")).symlink_to(work / "r1" / "original")
-    [kept] = seen(data).keeps
+    [kept] = seen(data).run_dirs
     assert not kept.original and kept.elsewhere == str(work / "r1" / "original")
-    assert sh(actions.restore_original_data(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.restore_original_data(Containers("true").in_use_guard, paths, str(data))) == 0
     assert content(data / "member") == before
     Path(paths.path_of("original-elsewhere")).unlink(missing_ok=True)
     shutil.copytree(data / "member", work / "r1" / "original" / "member")
@@ -137,7 +137,7 @@ def test_clean_does_not_follow_a_foreign_symlink(data: Path, paths: RunPaths, tm
     precious = tmp_path / "precious" / "original"
     precious.mkdir(parents=True)
     Path(paths.path_of("original")).symlink_to(precious)
-    assert seen(data).keeps[0].elsewhere is None
+    assert seen(data).run_dirs[0].elsewhere is None
     assert sh(actions.remove_run(paths)) == 0
     assert precious.is_dir()
 
@@ -186,7 +186,7 @@ def test_the_copy_gets_the_selinux_label_of_the_data(data: Path, paths: RunPaths
     tools.mkdir()
     (tools / "chcon").write_text(f'#!/bin/sh\necho "$@" >> {tmp_path}/chcon.log\n')
     (tools / "chcon").chmod(0o755)
-    assert sh(actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.move_data_to_backup(Containers("true").in_use_guard, paths, str(data))) == 0
     assert sh(actions.make_working_copy(paths, str(data), need=4096), str(tools)) == 0
     made = tmp_path / "var" / "etcd"
     label = "system_u:object_r:container_file_t:s0"
@@ -207,7 +207,7 @@ def test_the_copy_omits_wal_segments_that_etcd_does_not_need(data: Path, paths: 
     (data / "member" / "wal").chmod(0o750)
     files = {path.relative_to(data): path.read_bytes() for path in data.rglob("*") if path.is_file()}
     (data / "member" / "wal" / "1.tmp").write_bytes(bytes(64))
-    assert sh(actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.move_data_to_backup(Containers("true").in_use_guard, paths, str(data))) == 0
     assert sh(actions.make_working_copy(paths, str(data), need=4096, first_segment=names[1])) == 0
     copy = Path(paths.path_of("partial"))
     del files[Path("member/wal", names[0])]
@@ -222,7 +222,7 @@ def test_the_copy_has_the_owner_of_the_data(data: Path, paths: RunPaths) -> None
         for path in (data, *data.rglob("*")):
             os.chown(path, 1717, 1718)
     data.chmod(0o750)
-    assert sh(actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.move_data_to_backup(Containers("true").in_use_guard, paths, str(data))) == 0
     assert sh(actions.make_working_copy(paths, str(data), need=4096)) == 0
     for path in (Path(paths.path_of("partial")), Path(paths.path_of("partial")) / "member" / "wal" / "0.wal"):
         assert (path.stat().st_uid, path.stat().st_gid) == (data.stat().st_uid, data.stat().st_gid)
@@ -247,7 +247,7 @@ def test_file_names_cannot_inject_lines_into_the_listing(data: Path, tmp_path: P
     before = content(tmp_path)
     found = seen(data, cwd)
     assert found.data.real == str(data)
-    assert found.keeps == ()
+    assert found.run_dirs == ()
     assert found.hold is None
     assert len(found.files) == 3
     assert all("\n" not in name for name in (*found.data.others, *(f.path for f in found.files)))
@@ -276,11 +276,11 @@ def test_paths_with_shell_syntax_are_never_executed(tmp_path: Path) -> None:
     nasty = [
         actions.acquire_lock(paths, {"token": NASTY, "run": NASTY}, NASTY),
         actions.make_working_copy(paths, str(data), need=1 << 60),
-        actions.back_up_to_work_dir(Containers("true").quiet, paths, str(data), work_dir=str(work), need=4096),
+        actions.back_up_to_work_dir(Containers("true").in_use_guard, paths, str(data), work_dir=str(work), need=4096),
         actions.rename_run_subdir(paths, "partial", "work"),
         actions.rename_run_subdir(paths, "work", "reset"),
         actions.install_verified_copy(paths, str(data)),
-        actions.restore_original_data(Containers("true").quiet, paths, str(data)),
+        actions.restore_original_data(Containers("true").in_use_guard, paths, str(data)),
         containers.remove_container("true", NASTY, "fleetrecover.run", NASTY),
         containers.fence_container("true", NASTY, NASTY, NASTY),
         containers.start_original_container("true", NASTY, NASTY, NASTY),
@@ -305,14 +305,14 @@ def test_a_backup_directory_created_by_another_user_is_refused(data: Path, tmp_p
     (victim / "r1").mkdir()
     paths = RunPaths(str(root), "r1")
     assert sh(actions.acquire_lock(paths, {}, "token")) == NOT_OURS
-    assert seen(data).keeps == ()
+    assert seen(data).run_dirs == ()
     assert [entry.name for entry in victim.iterdir()] == ["r1"]
     root.unlink()
     if os.geteuid() == 0:
         (root / "r1").mkdir(parents=True)
         os.chown(root, 1717, 1717)
         assert sh(actions.acquire_lock(paths, {}, "token")) == NOT_OURS
-        assert seen(data).keeps == ()
+        assert seen(data).run_dirs == ()
 
 
 def test_an_invalid_real_path_is_a_format_error() -> None:

@@ -96,7 +96,7 @@ def test_undo_restores_the_data_from_every_intermediate_state(data: Path) -> Non
             else:
                 Path(p.no_data_marker).touch()
             for _ in range(2):
-                assert sh(actions.restore_original_data(Containers("true").quiet, p, str(where))) == 0
+                assert sh(actions.restore_original_data(Containers("true").in_use_guard, p, str(where))) == 0
             kept = Path(p.path_of("withdrawn")) / "member" / "f"
             assert kept.exists() == (now == "new")
             if before == "original":
@@ -109,7 +109,7 @@ def test_data_that_the_run_never_moved_stays(data: Path) -> None:
     """No original and no mark that there was none: it was not touched."""
     Path(paths(data).root).mkdir(parents=True)
     (data / "member").mkdir()
-    assert sh(actions.restore_original_data(Containers("true").quiet, paths(data), str(data))) == 0
+    assert sh(actions.restore_original_data(Containers("true").in_use_guard, paths(data), str(data))) == 0
     assert (data / "member").is_dir()
 
 

@@ -63,7 +63,7 @@ ODD_LISTINGS = {
     "free not a number": "real=/d\nfree=nan\n",
     "real is no path": "real=d\n",
 }
-ODD_KEEPS = {
+ODD_RUN_DIRS = {
     "Id a list": 'before=[{"Id":[1]}]',
     "State a word": 'before=[{"Id":"a","State":"x"}]',
     "retries a word": (
@@ -84,12 +84,12 @@ def test_a_listing_that_cannot_be_read_is_a_format_error(what: str) -> None:
         probe.parse(answer(probe, ODD_LISTINGS[what].encode()))
 
 
-@pytest.mark.parametrize("what", ODD_KEEPS)
+@pytest.mark.parametrize("what", ODD_RUN_DIRS)
 def test_a_malformed_run_file_affects_only_that_run(what: str) -> None:
     """The listing is read all the same: the other runs, the hold and the data do not depend on it."""
     probe = probes.list_data_dir("/d")
-    found = probe.parse(answer(probe, f"real=/d\nkeep=/d.fleetrecover/r1\n{ODD_KEEPS[what]}\n".encode()))
-    [keep] = found.keeps
+    found = probe.parse(answer(probe, f"real=/d\nkeep=/d.fleetrecover/r1\n{ODD_RUN_DIRS[what]}\n".encode()))
+    [keep] = found.run_dirs
     assert keep.problem
     assert keep.manifest is None
     assert keep.proof is None

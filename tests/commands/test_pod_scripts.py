@@ -286,7 +286,7 @@ def test_data_is_in_use_if_an_etcd_names_it_or_has_its_files_open(shell, tmp_pat
         (tmp_path / file).parent.mkdir(parents=True)
         (tmp_path / file).touch()
     (tmp_path / "etcd").symlink_to(shutil.which("dash"))
-    lines = StaticPods().quiet(f"{tmp_path}/data", f"{tmp_path}/wal")
+    lines = StaticPods().in_use_guard(f"{tmp_path}/data", f"{tmp_path}/wal")
     argv = [tmp_path / "etcd", "-c", "read line", "etcd", *flags.format(tmp_path).split()]
 
     with (tmp_path / opened).open("a") as file, subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=file):

@@ -10,7 +10,7 @@ from fleetrecover.commands.probes import parse_data_listing, parse_proof, parse_
 from fleetrecover.errors import FormatError
 
 DATA = "real=/d\nexists=1\nmember=1\nsize=100\nfree=1000\n"
-PIN = {"run": "r1", "cluster": "c", "survivor": "n1", "started": "2026-01-01T00:00:00+00:00", "kind": "reset"}
+MANIFEST = {"run": "r1", "cluster": "c", "survivor": "n1", "started": "2026-01-01T00:00:00+00:00", "kind": "reset"}
 HOLDER = {"token": "t", "run": "r1", "who": "op", "host": "bastion", "pid": 7, "since": "2026-01-01T00:00:00+00:00"}
 
 
@@ -21,7 +21,7 @@ def test_the_listing_gives_the_path_size_and_free_space_of_the_data() -> None:
     assert (data.size, data.free, data.others) == (100 << 10, 1000 << 10, ("lost+found", "x=y"))
     assert data.backup_root == "/d.fleetrecover"
     assert [(file.path, file.size) for file in found.files] == [("/d/member/wal/0.wal", 12)]
-    assert (found.keeps, found.hold) == ((), None)
+    assert (found.run_dirs, found.hold) == ((), None)
 
 
 def test_backups_are_stored_inside_a_data_directory_that_is_a_mount_point() -> None:
@@ -46,12 +46,12 @@ def test_a_separate_wal_directory_is_listed_in_place_of_member_wal(word: str) ->
 def test_listing_lines_are_attributed_to_their_run_or_to_the_data() -> None:
     """The lines after `keep=` are of that directory, and those that no run can have are of the data."""
     said = (
-        f"{DATA}keep=/d.fleetrecover/r1\npin={json.dumps(PIN)}\npart=original\npart=containers.json\nkeepsize=10\n"
+        f"{DATA}keep=/d.fleetrecover/r1\npin={json.dumps(MANIFEST)}\npart=original\npart=containers.json\nkeepsize=10\n"
         "keptwalsize=5\ndiscarded=x\nkept=9 /d.fleetrecover/r1/original/member/wal/0.wal\nfs=xfs\n"
         "keep=/d.fleetrecover/r2\npart=finished\nwithdrawn=y\nkeep=/d.fleetrecover/.hidden\n"
     )
     found = parse_data_listing("/d", said)
-    one, two = found.keeps
+    one, two = found.run_dirs
     assert (one.run, one.original, one.containers, one.finished, one.discarded) == ("r1", True, True, False, ("x",))
     assert (one.bytes, one.wal_bytes) == (15 << 10, 5 << 10)
     assert one.manifest is not None
@@ -63,16 +63,16 @@ def test_listing_lines_are_attributed_to_their_run_or_to_the_data() -> None:
 
 def test_a_recorded_container_without_an_id_is_ignored() -> None:
     before = [{"Name": "/odd"}, {"Id": "c1", "Name": "/etcd", "State": {"Status": "running"}}]
-    [keep] = parse_data_listing("/d", f"{DATA}keep=/d.fleetrecover/r1\nbefore={json.dumps(before)}\n").keeps
+    [keep] = parse_data_listing("/d", f"{DATA}keep=/d.fleetrecover/r1\nbefore={json.dumps(before)}\n").run_dirs
     assert (keep.names, keep.ran, keep.problem) == ({"c1": "etcd"}, frozenset({"c1"}), None)
 
 
 def test_run_lines_without_a_run_directory_are_ignored() -> None:
-    assert parse_data_listing("/d", f"{DATA}part=original\npin={{}}\n").keeps == ()
+    assert parse_data_listing("/d", f"{DATA}part=original\npin={{}}\n").run_dirs == ()
 
 
 def test_an_unreadable_manifest_is_reported_for_its_run() -> None:
-    [keep] = parse_data_listing("/d", f"{DATA}keep=/d.fleetrecover/r1\npin=[]\n").keeps
+    [keep] = parse_data_listing("/d", f"{DATA}keep=/d.fleetrecover/r1\npin=[]\n").run_dirs
     assert keep.manifest is None
     assert keep.problem is not None
     with pytest.raises(FormatError):
@@ -108,14 +108,14 @@ def test_an_unwritable_directory_is_reported_only_if_a_run_would_write_to_it(sai
 def test_a_relative_symlink_to_a_backup_is_ignored(place: str, ours: bool) -> None:
     run = "r20260101T000000Z-abcd"
     link = f"{place}/{run}/original"
-    [keep] = parse_data_listing("/d", f"real=/d\nkeep=/d.fleetrecover/{run}\nelsewhere={link}\n").keeps
+    [keep] = parse_data_listing("/d", f"real=/d\nkeep=/d.fleetrecover/{run}\nelsewhere={link}\n").run_dirs
     assert keep.elsewhere == (link if ours else None)
 
 
 def test_a_restore_manifest_gives_the_restored_revision_and_members() -> None:
-    pin = {"run": "r1", "cluster": "c", "survivor": "n1", "started": "", "kind": "restore"}
+    manifest = {"run": "r1", "cluster": "c", "survivor": "n1", "started": "", "kind": "restore"}
     restored = {"revision": 40, "index": 50, "voters": [1, 2], "raised": 1000, "cluster": 9, "members": [7, 8]}
-    found = parse_run_manifest(json.dumps({**pin, "restored": restored})).restored
+    found = parse_run_manifest(json.dumps({**manifest, "restored": restored})).restored
     assert found is not None
     assert (found.revision, found.index, found.raised, found.cluster) == (40, 50, 1000, 9)
     assert (found.voters, found.members) == ((1, 2), (7, 8))

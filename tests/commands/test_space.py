@@ -89,7 +89,11 @@ def test_every_script_reads_free_space_without_df(tmp_path: Path) -> None:
     for action in (
         actions.make_working_copy(paths, str(data), need=1),
         actions.back_up_to_work_dir(
-            Containers("true").quiet, RunPaths(paths.backup_root, "r2"), str(data), work_dir=str(tmp_path), need=1
+            Containers("true").in_use_guard,
+            RunPaths(paths.backup_root, "r2"),
+            str(data),
+            work_dir=str(tmp_path),
+            need=1,
         ),
         copy_for_trial(RunPaths(paths.backup_root, "trial-1"), member, str(data), need=1),
         snapshots.receive_snapshot(str(tmp_path / "snap"), 1, "0" * 64),

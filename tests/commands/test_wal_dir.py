@@ -84,18 +84,18 @@ class Place:
         return probes.parse_data_listing(str(self.data), said)
 
     def keep(self) -> RunDir:
-        [found] = self.seen().keeps
+        [found] = self.seen().run_dirs
         return found
 
     def read(self) -> dict[str, str]:
         """What a survey reads as the node's data: the original where it is kept, else what lies in place."""
         listing = self.seen()
-        files = listing.kept_files[RUN] if listing.keeps[0].original else listing.files
+        files = listing.kept_files[RUN] if listing.run_dirs[0].original else listing.files
         return {Path(file.path).name: Path(file.path).read_text() for file in files}
 
     def copied(self) -> None:
         """As it is after a reset: the original kept, a copy of it changed and proven."""
-        assert self.run(actions.move_data_to_backup(Containers("true").quiet, self.paths, str(self.data))) == 0
+        assert self.run(actions.move_data_to_backup(Containers("true").in_use_guard, self.paths, str(self.data))) == 0
         assert self.run(actions.make_working_copy(self.paths, str(self.data), need=1)) == 0
         Path(self.paths.path_of("partial")).rename(self.paths.path_of("reset"))
         (Path(self.paths.path_of("reset")) / "member" / "wal" / "2.wal").write_text("written by the reset")
@@ -124,20 +124,25 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Place]:
 @pytest.mark.parametrize("place", ["beside", "inside", "another filesystem"], indirect=True)
 def test_a_backup_killed_at_any_point_can_be_finished_or_undone(place: Place) -> None:
     """Whole or not at all to whoever looks; given again it ends; what starts an etcd, or undo, puts all back before."""
-    move = actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))
+    move = actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data))
     for stop in range(1, MOST):
         ended = place.ended(move, stop)
         assert place.read() == WHOLE, stop
         assert place.keep().original == ended or place.keep().original
         if not place.keep().original:
             assert place.seen().data.has_member
-            assert place.run(actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))) == 0
+            assert (
+                place.run(actions.restore_separated_wal(Containers("true").in_use_guard, place.paths, str(place.data)))
+                == 0
+            )
             assert place.picture() == place.before, stop
             assert not place.ended(move, stop) or ended
         assert place.run(move) == 0
         assert place.picture() == {} and place.read() == WHOLE, "moved, and nothing left behind"
         assert place.keep().wal_bytes > 0 and place.keep().bytes > place.keep().wal_bytes
-        assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert (
+            place.run(actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
+        )
         assert place.picture() == place.before, stop
         if ended:
             break
@@ -147,7 +152,7 @@ def test_a_backup_killed_at_any_point_can_be_finished_or_undone(place: Place) ->
 @pytest.mark.parametrize("place", [pytest.param("another filesystem", marks=pytest.mark.slow)], indirect=True)
 def test_an_undo_killed_at_any_point_still_restores_data_and_wal(place: Place) -> None:
     """Byte for byte as it was, whenever and however often; what was in place is withdrawn, with its log."""
-    back = actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))
+    back = actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data))
     for stop in range(1, MOST):
         place.copied()
         assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == 0
@@ -182,8 +187,10 @@ def test_an_installation_killed_at_any_point_can_be_finished(place: Place) -> No
         listing = place.seen()
         assert {Path(f.path).name: Path(f.path).read_text() for f in listing.files} == OURS
         assert not (place.data / "member" / "wal").exists() and not Path(place.paths.path_of("reset")).exists()
-        assert not listing.keeps[0].reset and listing.data.has_member and not listing.data.others
-        assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert not listing.run_dirs[0].reset and listing.data.has_member and not listing.data.others
+        assert (
+            place.run(actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
+        )
         assert place.picture() == place.before
         assert place.run(actions.remove_run(place.paths)) == 0
         assert not Path(place.paths.wal_backup_root).exists(), "clean leaves nothing"
@@ -199,7 +206,7 @@ def test_undo_of_a_half_installed_copy_restores_the_original(place: Place) -> No
     lines = "\n".join(["set -eu", *wal_dir.install_wal_of_copy(place.paths, "reset")])
     subprocess.run(["sh"], input=lines.encode(), check=True)
     assert place.seen().data.has_member and not (place.data / "member").exists()
-    assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
     assert place.picture() == place.before
 
 
@@ -207,9 +214,9 @@ def test_undo_of_a_half_installed_copy_restores_the_original(place: Place) -> No
 def test_with_a_work_dir_the_wal_is_backed_up_beside_its_own_directory(place: Place) -> None:
     """With --work-dir, killed anywhere: the copy to be worked on is in one piece, and undo gives everything back."""
     keep = actions.back_up_to_work_dir(
-        Containers("true").quiet, place.paths, str(place.data), work_dir=str(place.root / "spare"), need=1
+        Containers("true").in_use_guard, place.paths, str(place.data), work_dir=str(place.root / "spare"), need=1
     )
-    back = actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))
+    back = actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data))
     for stop in range(1, MOST):
         (place.root / "spare").mkdir()
         code = place.run(keep, stop)
@@ -241,13 +248,13 @@ def test_the_separate_wal_scripts_work_in_every_shell(place: Place, shell: list[
     spare = place.root / "spare"
     spare.mkdir()
     for keep in (
-        actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data)),
+        actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data)),
         actions.back_up_to_work_dir(
-            Containers("true").quiet, place.paths, str(place.data), work_dir=str(spare), need=1
+            Containers("true").in_use_guard, place.paths, str(place.data), work_dir=str(spare), need=1
         ),
     ):
         back = [
-            actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data)),
+            actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data)),
             actions.remove_run(place.paths),
         ]
         copy = (
@@ -271,7 +278,9 @@ def test_undo_with_a_work_dir_withdraws_the_installed_data_and_wal(place: Place)
     work = str(place.root / "spare")
     assert (
         place.run(
-            actions.back_up_to_work_dir(Containers("true").quiet, place.paths, str(place.data), work_dir=work, need=1)
+            actions.back_up_to_work_dir(
+                Containers("true").in_use_guard, place.paths, str(place.data), work_dir=work, need=1
+            )
         )
         == 0
     )
@@ -279,7 +288,9 @@ def test_undo_with_a_work_dir_withdraws_the_installed_data_and_wal(place: Place)
     (Path(place.paths.path_of("reset")) / "member" / "wal" / "2.wal").write_text("written by the reset")
     assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == 0
     for _ in range(2):
-        assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert (
+            place.run(actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
+        )
     assert place.picture() == place.before
     assert (Path(place.paths.wal_link("withdrawn")) / "2.wal").read_text() == "written by the reset"
 
@@ -291,25 +302,25 @@ def test_a_wal_without_a_data_directory_is_backed_up_and_restored(place: Place) 
     assert place.seen().data.has_member
     assert place.run(containers.record_containers("true", place.paths, [], str(place.data))) == 0
     assert not place.keep().no_data
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
     assert place.keep().original and place.picture() == {} and not place.seen().data.has_member
     assert place.run(actions.ensure_data_dir(str(place.data), None, None, "", place.paths)) == 0
     assert place.wal.stat().st_mode & 0o777 == 0o700, "as the one before it"
     (place.data / "member").mkdir()  # a new member has begun, and not yet its log
-    assert place.run(actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.restore_separated_wal(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
     assert list(place.wal.iterdir()) == [], "the old log is not the new member's"
-    assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
     assert place.picture() == before
 
 
 def test_a_wal_created_after_an_interruption_is_not_overwritten(place: Place) -> None:
     """Parted by an interruption, and then somebody started an etcd, which has begun a log: refused, nothing is lost."""
-    move = actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))
+    move = actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data))
     stop = next(n for n in range(1, MOST) if place.ended(move, n) or not place.wal.exists())
     assert stop and (place.data / "member").exists()
     place.wal.mkdir()
     (place.wal / "9.wal").write_text("begun anew")
-    for action in (move, actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))):
+    for action in (move, actions.restore_separated_wal(Containers("true").in_use_guard, place.paths, str(place.data))):
         assert place.run(action) == OCCUPIED
     assert (place.wal / "9.wal").read_text() == "begun anew"
     assert (Path(place.paths.wal_backup_path("original")) / "0.wal").read_text() == "the log"
@@ -322,20 +333,23 @@ def test_a_running_container_that_mounts_only_the_wal_blocks_the_move(place: Pla
         said = f"is=/etcd x etcd /etcd\ntrue {source}"
         program(place.root / "engine", "docker", f'case $1 in ps) echo c1 ;; *) printf "%s\\n" "{said}" ;; esac')
         assert (
-            place.run(actions.move_data_to_backup(Containers(docker).quiet, place.paths, str(place.data)))
+            place.run(actions.move_data_to_backup(Containers(docker).in_use_guard, place.paths, str(place.data)))
             == STILL_RUNNING
         )
         assert place.picture() == place.before
     said = f"is=/etcd x etcd /etcd\ntrue {place.root}/elsewhere"
     program(place.root / "engine", "docker", f'case $1 in ps) echo c1 ;; *) printf "%s\\n" "{said}" ;; esac')
-    assert place.run(actions.move_data_to_backup(Containers(docker).quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers(docker).in_use_guard, place.paths, str(place.data))) == 0
 
 
 def test_a_symlink_as_wal_backup_directory_is_refused(place: Place) -> None:
     """Whoever may write beside the WAL could put one there for us to move it into."""
     (place.root / "trap").mkdir()
     Path(place.paths.wal_backup_root).symlink_to(place.root / "trap")
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == NOT_OURS
+    assert (
+        place.run(actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data)))
+        == NOT_OURS
+    )
     assert place.picture() == place.before and list((place.root / "trap").iterdir()) == []
 
 
@@ -344,7 +358,7 @@ def test_clean_does_not_follow_a_foreign_symlink(place: Place) -> None:
     precious = place.root / "precious" / "original"
     precious.mkdir(parents=True)
     Path(place.paths.wal_link("original")).symlink_to(precious)
-    assert place.seen().keeps[0].wal_bytes == 0
+    assert place.seen().run_dirs[0].wal_bytes == 0
     assert place.run(actions.remove_run(place.paths)) == 0
     assert precious.is_dir()
 
@@ -357,7 +371,9 @@ def test_a_killed_clean_does_not_affect_the_live_data_and_wal(place: Place) -> N
     served = place.picture()
     for stop in range(1, MOST):
         ended = place.ended(actions.remove_run(place.paths), stop)
-        assert place.run(actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert (
+            place.run(actions.restore_separated_wal(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
+        )
         assert place.picture() == served
         if ended:
             break
@@ -365,7 +381,7 @@ def test_a_killed_clean_does_not_affect_the_live_data_and_wal(place: Place) -> N
 
 def test_without_a_container_the_wal_is_found_by_the_runs_symlink(place: Place) -> None:
     """The run's own link says where the WAL was, and the listing goes by it."""
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
     assert place.seen("").data.wal == str(place.wal)
     assert {Path(f.path).name for f in place.seen("").kept_files[RUN]} == set(WHOLE)
     assert place.run(actions.mark_run_state(place.paths, "undone")) == 0
@@ -378,7 +394,9 @@ def test_a_restore_installs_the_wal_in_its_separate_directory(place: Place) -> N
     """A snapshot is restored into one directory; killed anywhere, it comes to its two places."""
     adopt = install_restored_data(place.paths, str(place.data))
     for stop in range(1, MOST):
-        assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert (
+            place.run(actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
+        )
         restored = Path(place.paths.path_of("restored")) / "member"
         for name, file, text in (("snap", "db", "the snapshot"), ("wal", "0.wal", "a new log")):
             (restored / name).mkdir(parents=True)
@@ -387,7 +405,9 @@ def test_a_restore_installs_the_wal_in_its_separate_directory(place: Place) -> N
         assert place.run(adopt) == 0
         assert (place.data / "member" / "snap" / "db").read_text() == "the snapshot"
         assert (place.wal / "0.wal").read_text() == "a new log" and not (place.data / "member" / "wal").exists()
-        assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert (
+            place.run(actions.restore_original_data(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
+        )
         assert place.picture() == place.before
         assert place.run(actions.remove_run(place.paths)) == 0
         Path(place.paths.root).mkdir(mode=0o700, parents=True)
@@ -418,13 +438,15 @@ def test_a_full_wal_filesystem_stops_the_installation(place: Place) -> None:
 
 def test_a_half_moved_data_directory_and_wal_move_together_under_a_new_backup_name(place: Place) -> None:
     """A plan that is made anew may call what it discards otherwise: data and log go there together."""
-    first = actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data), "discarded-1")
+    first = actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data), "discarded-1")
     stop = next(n for n in range(1, MOST) if place.ended(first, n) or not place.wal.exists())
     assert stop and (place.data / "member").exists()
     assert place.keep().parted
     assert {Path(file.path).name for file in place.seen().files} == set(WHOLE), "it is read as one log all the same"
     assert (
-        place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data), "discarded-2"))
+        place.run(
+            actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data), "discarded-2")
+        )
         == 0
     )
     assert (Path(place.paths.path_of("discarded-2")) / "member" / "snap" / "db").exists()
@@ -441,7 +463,9 @@ def test_the_wal_backup_of_a_finished_run_is_not_restored(place: Place) -> None:
     for word in ("finished", "undone"):
         (Path(place.paths.root) / word).touch()
         assert not place.keep().parted
-        assert place.run(actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert (
+            place.run(actions.restore_separated_wal(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
+        )
         assert not place.wal.exists()
         (Path(place.paths.root) / word).unlink()
     assert place.keep().parted
@@ -451,7 +475,10 @@ def test_the_wal_backup_of_a_finished_run_is_not_restored(place: Place) -> None:
 def test_a_wal_backup_directory_of_another_user_is_refused(place: Place) -> None:
     Path(place.paths.wal_backup_root).mkdir()
     os.chown(place.paths.wal_backup_root, 65534, 65534)
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == NOT_OURS
+    assert (
+        place.run(actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data)))
+        == NOT_OURS
+    )
     assert place.picture() == place.before
     Path(place.paths.wal_link("original")).symlink_to(place.paths.wal_backup_path("original"))
     (Path(place.paths.wal_backup_path("original"))).mkdir(parents=True)
@@ -461,7 +488,7 @@ def test_a_wal_backup_directory_of_another_user_is_refused(place: Place) -> None
 
 def test_a_wal_copy_that_differs_from_its_source_fails(place: Place) -> None:
     """Both ways: into the copy that is worked on, and out of it."""
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
     real = shutil.which("cp")
     spoil = f'{real} "$@"; for last; do :; done; for f in "$last"/*.wal; do [ ! -f "$f" ] || echo spoilt >> "$f"; done'
     copy = actions.make_working_copy(place.paths, str(place.data), need=1)
@@ -486,14 +513,14 @@ def test_a_copy_is_not_installed_over_an_existing_wal(place: Place) -> None:
 
 def test_a_wal_directory_that_changed_during_the_run_is_refused(place: Place) -> None:
     """Somebody has changed the command meanwhile: nothing is copied, adopted or put back without the log that was kept."""
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers("true").in_use_guard, place.paths, str(place.data))) == 0
     other = RunPaths(place.paths.backup_root, RUN, str(place.root / "another"))
     for action in (
         actions.make_working_copy(other, str(place.data), need=1),
         actions.install_verified_copy(other, str(place.data)),
-        actions.restore_original_data(Containers("true").quiet, other, str(place.data)),
-        actions.restore_separated_wal(Containers("true").quiet, other, str(place.data)),
-        actions.move_data_to_backup(Containers("true").quiet, other, str(place.data)),
+        actions.restore_original_data(Containers("true").in_use_guard, other, str(place.data)),
+        actions.restore_separated_wal(Containers("true").in_use_guard, other, str(place.data)),
+        actions.move_data_to_backup(Containers("true").in_use_guard, other, str(place.data)),
     ):
         assert place.run(action) == ELSEWHERE
     assert place.read() == WHOLE and place.picture() == {}

@@ -70,7 +70,8 @@ def test_data_is_not_moved_from_under_a_running_etcd(
     source = "/" if where == "/" else f"{tmp_path}/{where}"
     tools = container(tmp_path, source)
     assert (
-        code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, str(data)), tools) == STILL_RUNNING
+        code(shell, actions.move_data_to_backup(Containers("docker").in_use_guard, paths, str(data)), tools)
+        == STILL_RUNNING
     )
     assert (data / "member").is_dir()
 
@@ -90,7 +91,7 @@ def test_unrelated_containers_do_not_block_the_move(
 ) -> None:
     """Beside it; the whole host read-only; an agent with the whole host, which is no etcd."""
     tools = container(tmp_path, f"{tmp_path}/{where}", writes=writes, what=what)
-    assert code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, str(data)), tools) == 0
+    assert code(shell, actions.move_data_to_backup(Containers("docker").in_use_guard, paths, str(data)), tools) == 0
     assert not (data / "member").exists()
 
 
@@ -100,7 +101,7 @@ def test_a_running_etcd_is_detected_through_a_symlinked_data_directory(
     (tmp_path / "link").symlink_to(data)
     tools = container(tmp_path, str(data))
     assert (
-        code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, f"{tmp_path}/link"), tools)
+        code(shell, actions.move_data_to_backup(Containers("docker").in_use_guard, paths, f"{tmp_path}/link"), tools)
         == STILL_RUNNING
     )
 
@@ -109,7 +110,7 @@ def test_a_container_that_cannot_be_inspected_blocks_the_move(
     shell: list[str], tmp_path: Path, data: Path, paths: RunPaths
 ) -> None:
     """One that has ended meanwhile does not; and an engine that does not answer is no "nothing runs"."""
-    move = actions.move_data_to_backup(Containers("docker").quiet, paths, str(data))
+    move = actions.move_data_to_backup(Containers("docker").in_use_guard, paths, str(data))
     assert code(shell, move, docker(tmp_path, "[ $1 = ps ] && echo abc")) == STILL_RUNNING
     assert code(shell, move, docker(tmp_path, "exit 1")) not in (0, STILL_RUNNING)
     assert (data / "member").is_dir()
@@ -125,7 +126,7 @@ def test_a_copy_that_differs_from_its_source_fails(
 ) -> None:
     if shell[0] == "busybox":
         pytest.skip("its sh has a cp of its own")
-    assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
+    assert code(shell, actions.move_data_to_backup(Containers("true").in_use_guard, paths, str(data))) == 0
     tools = program(tmp_path / "bin", "cp", 'for last; do :; done; /bin/cp "$@" && echo x >> "$last/wal/0.wal"')
     assert code(shell, actions.make_working_copy(paths, str(data), need=1), tools) == DIFFERS
     assert code(shell, actions.make_working_copy(paths, str(data), need=1)) == 0
@@ -140,7 +141,7 @@ def test_a_copy_fails_with_either_of_its_halves(
         pytest.skip("its sh has a cp of its own")
     (data / "member" / "snap").mkdir()
     (data / "member" / "snap" / "db").write_bytes(b"keys")
-    assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
+    assert code(shell, actions.move_data_to_backup(Containers("true").in_use_guard, paths, str(data))) == 0
     script = (
         f'for last; do :; done; /bin/cp "$@"; file=$(find "$last" -type f); case $last in */{damaged}) {fault};; esac'
     )
@@ -152,7 +153,7 @@ def test_a_copy_fails_with_either_of_its_halves(
 def test_a_move_never_overwrites_existing_data(shell: list[str], data: Path, paths: RunPaths) -> None:
     """An original is kept already, and there is data again: neither is touched."""
     (Path(paths.path_of("original")) / "member").mkdir(parents=True)
-    assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == OCCUPIED
+    assert code(shell, actions.move_data_to_backup(Containers("true").in_use_guard, paths, str(data))) == OCCUPIED
     reset = Path(paths.path_of("reset")) / "member"
     reset.mkdir(parents=True)
     assert code(shell, actions.install_verified_copy(paths, str(data))) == OCCUPIED
@@ -321,7 +322,7 @@ def test_undo_withdraws_the_proof_together_with_the_reset_copy(shell: list[str],
     (Path(paths.path_of("original")) / "member").mkdir(parents=True)
     Path(paths.proof_file).write_text("{}")
     for _ in range(2):
-        assert code(shell, actions.restore_original_data(Containers("true").quiet, paths, str(data))) == 0
+        assert code(shell, actions.restore_original_data(Containers("true").in_use_guard, paths, str(data))) == 0
         assert not Path(paths.proof_file).exists()
         assert Path(paths.proof_file + ".undone").exists()
         assert (Path(paths.path_of("withdrawn")) / "member" / "wal").is_dir()

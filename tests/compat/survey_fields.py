@@ -6,19 +6,20 @@ import typing
 from pathlib import Path
 
 from fleetrecover.flows import offline
-from fleetrecover.util.codec import field_type_hints
+from fleetrecover.util.codec import field_type_hints, stored_key
 
 RECORD = Path(__file__).parent / f"survey-{offline.SCHEMA}.txt"
 
 
 def saved_fields(hint, found: set[str]) -> set[str]:
-    """Add the fields of every class that a saved value of this type can hold, as CLASS.FIELD, and the values of its enums."""
+    """Add the fields of every class that a saved value of this type can hold, as CLASS.KEY, and the values of its enums."""
     if isinstance(hint, type) and issubclass(hint, enum.Enum):
         found.update(f"{hint.__name__}={each.value}" for each in hint)
-    for name, inner in field_type_hints(hint).items() if dataclasses.is_dataclass(hint) else ():
-        if f"{hint.__name__}.{name}" not in found:
-            found.add(f"{hint.__name__}.{name}")
-            saved_fields(inner, found)
+    for field in dataclasses.fields(hint) if dataclasses.is_dataclass(hint) else ():
+        key = f"{hint.__name__}.{stored_key(field)}"
+        if field.name in field_type_hints(hint) and key not in found:
+            found.add(key)
+            saved_fields(field_type_hints(hint)[field.name], found)
     for inner in typing.get_args(hint):
         saved_fields(inner, found)
     return found

@@ -34,7 +34,7 @@ ALL = ("n1", "n2", "n3")
 def bypassed(survey, *names, **disk):
     for name in names:
         survey = with_data_dir(
-            survey, name, absent=replace(DISK, bypassed=True, **disk), keep_root=runs_root_for_absent_disk(DATA)
+            survey, name, absent=replace(DISK, bypassed=True, **disk), backup_root=runs_root_for_absent_disk(DATA)
         )
     return survey
 
@@ -107,7 +107,7 @@ def test_the_mount_comes_before_a_choice_of_sides():
 def test_which_absent_mounts_block_a_host(at_boot, written, kind, is_free):
     survey = with_data_dir(stopped_survey(3, 0), "n1", absent=replace(DISK, at_boot=at_boot, written=written))
     runs = (RunDir("r1", f"{DATA}.fleetrecover/r1", RunManifest("r1", "fake", "n2", "", kind)),) if kind else ()
-    node = with_node(survey, "n1", keeps=runs).node("n1")
+    node = with_node(survey, "n1", run_dirs=runs).node("n1")
     assert can_ignore_absent_mount(node, replace(node.containers[0], started_at="1970-01-01T00:01:00Z")) is is_free
 
 

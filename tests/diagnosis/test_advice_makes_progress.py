@@ -194,15 +194,15 @@ def test_the_findings_of_a_blocked_diagnosis_do_not_promise_a_repair() -> None:
 
 def told_before(*, finished: bool, undone: bool = False) -> RunDir:
     """A run that was told `--dead old`, which stood for member ca then."""
-    pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", dead=("ca",), meant=(("old", "ca"),))
-    return RunDir("r1", "/d/r1", pin, original=True, finished=finished, undone=undone)
+    manifest = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", dead=("ca",), meant=(("old", "ca"),))
+    return RunDir("r1", "/d/r1", manifest, original=True, finished=finished, undone=undone)
 
 
 def reborn(keep: RunDir, *, away: bool = False) -> Survey:
     """Host etcd3 has a new member that is called `old`, as the one was that is gone."""
     listed = (*members(1, 2), replace(members(3)[0], name="old"))
     serve = [
-        node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=listed, keeps=(keep,))
+        node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=listed, run_dirs=(keep,))
         for n in (1, 2, 3)
     ]
     return survey(*serve[:2], unreachable_node(3) if away else serve[2])
@@ -237,9 +237,9 @@ def test_the_resolution_of_a_dead_argument_is_recorded_and_read_back() -> None:
     assert resolve_dead_arguments(named, RecoverOptions(frozenset({"3"}))).meant == {("3", "etcd3")}, (
         "a host's member is nobody once it is replaced"
     )
-    pin = told_before(finished=False).manifest
-    assert pin is not None
-    assert parse_run_manifest(json.dumps(asdict(pin))) == pin
+    manifest = told_before(finished=False).manifest
+    assert manifest is not None
+    assert parse_run_manifest(json.dumps(asdict(manifest))) == manifest
 
 
 def test_an_unknown_dead_argument_is_rejected_during_a_run() -> None:

@@ -51,7 +51,7 @@ def test_the_etcdctl_command_has_the_endpoint_and_the_certificates(runtime: str)
     seen = healthy_survey()
     [own] = seen.nodes[0].containers
     own = replace(own, tls=("/ca.pem", "/cert.pem", "/key.pem"), endpoint="https://127.0.0.1:2379", spec=None)
-    hand = runtime_of(replace(seen.fleet, etcd=replace(seen.fleet.etcd, runtime=runtime))).hand
-    line = hand.etcdctl(own, "endpoint status")
+    manual_commands = runtime_of(replace(seen.fleet, etcd=replace(seen.fleet.etcd, runtime=runtime))).manual_commands
+    line = manual_commands.etcdctl(own, "endpoint status")
     assert line.endswith("endpoint status") and " etcdctl " in line
     assert all(each in line for each in (own.endpoint, *own.tls))

@@ -39,7 +39,7 @@ def serves(number: int, **more: object) -> NodeFacts:
 def test_three_voters_have_a_quorum_of_two() -> None:
     found = diagnose(survey(*(node(n, log(n, [(2, 20)]), containers=DOWN) for n in (1, 2, 3))), RecoverOptions())
     assert (len(found.voters), found.quorum) == (3, 2)
-    assert replace(found, seats=()).quorum == 0
+    assert replace(found, members=()).quorum == 0
 
 
 def test_a_shared_membership_change_does_not_hide_an_extra_write() -> None:
@@ -84,7 +84,7 @@ def test_the_side_that_is_ahead_is_offered_first_whichever_survivor_is_named(sur
 
 @pytest.mark.parametrize("original", [True, False])
 def test_a_run_discards_only_the_data_that_it_has_backed_up(original: bool) -> None:
-    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-    keep = RunDir(RUN, f"/d/{RUN}", pin, original=original)
-    run = ActiveRun(RUN, "etcd1", "reset", pinned=True, nodes=("etcd2",), started="", dead=())
-    assert hosts_discarded_by_run(survey(off(1), node(2, keeps=(keep,))), run) == ({"etcd2"} if original else set())
+    manifest = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    keep = RunDir(RUN, f"/d/{RUN}", manifest, original=original)
+    run = ActiveRun(RUN, "etcd1", "reset", has_moved_data=True, nodes=("etcd2",), started="", dead=())
+    assert hosts_discarded_by_run(survey(off(1), node(2, run_dirs=(keep,))), run) == ({"etcd2"} if original else set())

@@ -130,9 +130,9 @@ class TestReportedLeader:
         assert diagnose(seen, RecoverOptions(frozenset({"etcd1"}))).remedy is Remedy.RESET
 
     def test_a_reported_leader_blocks_an_open_run_that_has_moved_data(self) -> None:
-        pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-        keep = RunDir("r1", "/var/lib/etcd.fleetrecover/r1", pin, original=True)
-        first = node(1, log(1, [(5, 100)]), containers=DOWN, keeps=(keep,))
+        manifest = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+        keep = RunDir("r1", "/var/lib/etcd.fleetrecover/r1", manifest, original=True)
+        first = node(1, log(1, [(5, 100)]), containers=DOWN, run_dirs=(keep,))
         seen = survey(first, self.follower(), node(3, None, containers=DOWN))
         assert_blocked(diagnose(seen, RecoverOptions()), "slow")
         quiet = survey(first, replace(self.follower(), status=status(2)), node(3, None, containers=DOWN))
@@ -186,18 +186,18 @@ def kept(run: str, started: str, **parts: bool) -> RunDir:
 
 def test_the_open_run_is_the_one_that_moved_data_or_else_the_latest() -> None:
     older, younger = kept("r1", "2026-01-01T00:00:00Z", original=True), kept("r2", "2026-01-02T00:00:00Z")
-    found = find_open_run(survey(node(1, None, keeps=(older, younger))))
+    found = find_open_run(survey(node(1, None, run_dirs=(older, younger))))
     assert found is not None and (found.run, found.has_moved_data) == ("r1", True)
     older = replace(older, original=False)
-    found = find_open_run(survey(node(1, None, keeps=(older, younger))))
+    found = find_open_run(survey(node(1, None, run_dirs=(older, younger))))
     assert found is not None and (found.run, found.has_moved_data) == ("r2", False)
 
 
 def test_a_run_is_a_reset_if_any_host_records_it_as_one() -> None:
     reset, start = kept("r1", "2026-01-01T00:00:00Z"), kept("r1", "2026-01-02T00:00:00Z")
     assert start.manifest is not None
-    start = replace(start, pin=replace(start.manifest, kind="repair", survivor=""))
-    found = find_open_run(survey(node(1, None, keeps=(reset,)), node(2, None, keeps=(start,))))
+    start = replace(start, manifest=replace(start.manifest, kind="repair", survivor=""))
+    found = find_open_run(survey(node(1, None, run_dirs=(reset,)), node(2, None, run_dirs=(start,))))
     assert found is not None and (found.kind, found.survivor, found.nodes) == ("reset", "etcd1", ("etcd1", "etcd2"))
 
 
@@ -208,10 +208,10 @@ def test_a_reset_closes_the_repairs_before_it() -> None:
     for kind, run, over in (("repair", "r1", True), ("repair", "r3", False), ("reset", "r1", False)):
         other = kept(run, "2026-01-01T00:00:00Z")
         assert other.manifest is not None
-        other = replace(other, pin=replace(other.manifest, kind=kind))
-        for first, closes in ((reset, over), (replace(reset, pin=replace(reset.manifest, kind="restore")), False)):
+        other = replace(other, manifest=replace(other.manifest, kind=kind))
+        for first, closes in ((reset, over), (replace(reset, manifest=replace(reset.manifest, kind="restore")), False)):
             seen = mark_stale_runs_finished(
-                survey(node(1, None, keeps=(first,)), node(2, None, keeps=(other,))), RecoverOptions()
+                survey(node(1, None, run_dirs=(first,)), node(2, None, run_dirs=(other,))), RecoverOptions()
             )
             assert [keep.stale for each in seen.nodes for keep in each.run_dirs] == [False, closes]
 
@@ -219,9 +219,9 @@ def test_a_reset_closes_the_repairs_before_it() -> None:
 def test_a_run_is_closed_if_finished_on_any_host_but_not_if_undone_on_one() -> None:
     opened = kept("r1", "2026-01-01T00:00:00Z", original=True)
     for ended, open_still in ((replace(opened, finished=True), False), (replace(opened, undone=True), True)):
-        found = find_open_run(survey(node(1, None, keeps=(opened,)), node(2, None, keeps=(ended,))))
+        found = find_open_run(survey(node(1, None, run_dirs=(opened,)), node(2, None, run_dirs=(ended,))))
         assert (found is not None) is open_still
-    assert find_open_run(survey(node(1, None, keeps=(opened,)), node(2, None))) is not None
+    assert find_open_run(survey(node(1, None, run_dirs=(opened,)), node(2, None))) is not None
 
 
 # --- one machine under two names ---
@@ -532,13 +532,14 @@ class TestAheadOfLiveCluster:
         assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in found.cause.advice
 
     def test_data_that_an_open_run_has_backed_up_does_not_block(self) -> None:
-        pin = RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
-        keep = RunDir("r1", "/d/r1", pin, original=True)
-        better = unseated(containers=DOWN, keeps=(keep,))
-        chief = replace(rebootstrapped_member(2), keeps=(keep,))
+        manifest = RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
+        keep = RunDir("r1", "/d/r1", manifest, original=True)
+        better = unseated(containers=DOWN, run_dirs=(keep,))
+        chief = replace(rebootstrapped_member(2), run_dirs=(keep,))
         assert diagnose(survey(better, chief, rebootstrapped_member(3)), RecoverOptions()).remedy is Remedy.REPAIR
         assert_blocked(
-            diagnose(survey(replace(better, keeps=()), chief, rebootstrapped_member(3)), RecoverOptions()), "forgotten"
+            diagnose(survey(replace(better, run_dirs=()), chief, rebootstrapped_member(3)), RecoverOptions()),
+            "forgotten",
         )
 
 
@@ -725,9 +726,9 @@ def test_an_unreachable_former_member_must_be_accounted_for() -> None:
 )
 def test_members_that_missed_a_reset_cannot_prove_completeness(parts: dict[str, bool], proven: bool) -> None:
     """Later writes are only on the reset member and the members that joined it."""
-    pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-    keep = replace(RunDir("r1", "/k/r1", pin, containers=True, finished=True), **parts)  # type: ignore[arg-type]
-    left = (node(number, log(number, [(2, 20)]), containers=DOWN, keeps=(keep,)) for number in (2, 3))
+    manifest = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    keep = replace(RunDir("r1", "/k/r1", manifest, containers=True, finished=True), **parts)  # type: ignore[arg-type]
+    left = (node(number, log(number, [(2, 20)]), containers=DOWN, run_dirs=(keep,)) for number in (2, 3))
     choice = diagnose(survey(unreachable_node(1), *left), RecoverOptions(frozenset({"etcd1"}))).choice
     assert choice is not None
     assert (choice.proof is ProofKind.COMPLETE) is proven

@@ -19,7 +19,7 @@ from fleetrecover.planning.recovery.methods.reseed_preflight import (
     max_seed_bytes,
 )
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.steps import AdoptSeed
+from fleetrecover.steps import InstallSeed
 from fleetrecover.survey.binaries import read_binaries
 from tests.planning.builders import (
     RESEED_OPTIONS,
@@ -60,7 +60,7 @@ def test_only_another_clusters_certificates_are_moved(authority, moved):
     steps = make_plan(
         survey, diagnose(survey, RESEED_OPTIONS), RESEED_OPTIONS, run="r20260101T000000Z-abcd", started=survey.taken_at
     ).steps
-    adopting = {step.node: step.foreign_server for step in steps if isinstance(step, AdoptSeed)}
+    adopting = {step.node: step.foreign_server for step in steps if isinstance(step, InstallSeed)}
     assert adopting == {"n1": "", "n2": "", "n3": moved, "n4": "", "n5": ""}
 
 

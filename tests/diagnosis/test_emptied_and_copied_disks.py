@@ -31,12 +31,12 @@ def test_a_crash_looping_wiped_member_is_fenced_and_backed_up_before_it_is_added
     assert three.container is not None
     three.container = replace(three.container, state="restarting")
     steps = [step for step in plan_for_fleet(fleet).steps if step.node == "n3"]
-    assert [type(step) for step in steps if isinstance(step, s.Fence | s.KeepData | s.AddMember)] == [
+    assert [type(step) for step in steps if isinstance(step, s.Fence | s.BackUpData | s.AddMember)] == [
         s.Fence,
-        s.KeepData,
+        s.BackUpData,
         s.AddMember,
     ]
-    assert [step.part for step in steps if isinstance(step, s.KeepData)] == ["discarded-unread"]
+    assert [step.part for step in steps if isinstance(step, s.BackUpData)] == ["discarded-unread"]
 
 
 @pytest.mark.parametrize(

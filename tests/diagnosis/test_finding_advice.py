@@ -125,7 +125,7 @@ def keep(run: str, *, finished: bool = True) -> RunDir:
 
 
 def kept(*runs: str) -> Survey:
-    return survey(*(node(n, log(n, [(2, 20)]), keeps=tuple(keep(run) for run in runs)) for n in (1, 2, 3)))
+    return survey(*(node(n, log(n, [(2, 20)]), run_dirs=tuple(keep(run) for run in runs)) for n in (1, 2, 3)))
 
 
 def test_the_backups_of_one_run_are_one_finding() -> None:
@@ -143,5 +143,5 @@ def test_the_backups_of_several_runs_are_one_finding() -> None:
 
 
 def test_the_backups_of_an_open_run_are_not_reported() -> None:
-    one = node(1, log(1, [(2, 20)]), keeps=(keep("r1", finished=False),))
+    one = node(1, log(1, [(2, 20)]), run_dirs=(keep("r1", finished=False),))
     assert not found("kept-data", one)

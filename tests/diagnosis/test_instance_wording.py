@@ -82,7 +82,7 @@ def test_the_advice_names_the_inventory_key_of_the_runtime(runtime: str, key: st
 
 def test_leftovers_of_an_undo_are_called_services_under_systemd() -> None:
     ours = container("exited", name="etcd.fleetrecover-r1", labels={RUN_LABEL: "r1"})
-    left = run_by("systemd", stopped(ours, keeps=(RunDir("r1", "/k", None, names={ours.id: "etcd"}),)))
+    left = run_by("systemd", stopped(ours, run_dirs=(RunDir("r1", "/k", None, names={ours.id: "etcd"}),)))
     assert any("service etcd.fleetrecover-r1" in text for text in describe_undo_leftovers(left, "r1"))
 
 

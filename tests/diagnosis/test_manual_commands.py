@@ -67,10 +67,10 @@ def test_a_database_is_restored_by_fleetrecover_on_every_runtime(runtime: str) -
 
 
 def test_of_two_runs_with_backups_the_later_is_undone_first() -> None:
-    keeps = tuple(
+    run_dirs = tuple(
         RunDir(run, f"/k/{run}", RunManifest(run, "prod", "etcd1", "", "reset"), original=True) for run in ("r1", "r2")
     )
-    assert undo_first_advice(node(1, keeps=keeps)).startswith("`fleetrecover undo r2`")
+    assert undo_first_advice(node(1, run_dirs=run_dirs)).startswith("`fleetrecover undo r2`")
 
 
 def test_paths_with_a_space_stay_one_word() -> None:
@@ -80,10 +80,11 @@ def test_paths_with_a_space_stay_one_word() -> None:
 
 
 @pytest.mark.parametrize(
-    "hand", [containers.Containers().hand, systemd.ServiceManualCommands(), static_pod.PodManualCommands()]
+    "manual_commands",
+    [containers.Containers().manual_commands, systemd.ServiceManualCommands(), static_pod.PodManualCommands()],
 )
-def test_a_directory_with_a_space_is_copied_as_one_word(hand) -> None:
-    *_, source, target = shlex.split(hand.copy_out("etcd", "/my etcd", "/my copy"))
+def test_a_directory_with_a_space_is_copied_as_one_word(manual_commands) -> None:
+    *_, source, target = shlex.split(manual_commands.copy_out("etcd", "/my etcd", "/my copy"))
     assert (source.endswith("/my etcd"), target) == (True, "/my copy")
 
 

@@ -70,7 +70,7 @@ def test_a_backup_is_offered_when_the_only_member_is_silent():
     backup = RunDir(run, f"/kept/{run}", RunManifest(run, "fake", "n3", "", "reset"), original=True, finished=True)
     survey = stopped_survey(3, 2, 1)
     assert "snapshot list" in found_in(survey).cause.advice
-    survey = with_node(with_node(survey, "n1", keeps=(backup,)), "n2", keeps=(backup,))
+    survey = with_node(with_node(survey, "n1", run_dirs=(backup,)), "n2", run_dirs=(backup,))
     assert "`fleetrecover diagnose --dead n3`" in found_in(survey).cause.advice
     assert f"fleetrecover undo {run}" in found_in(survey, dead=frozenset({"n3"})).cause.advice
 

@@ -30,7 +30,7 @@ def test_a_cluster_of_healthy_voters_is_healthy() -> None:
     three = [serves(number, 1, 2, 3) for number in (1, 2, 3)]
     assert judged(*three).why == "all 3 members are healthy voters and agree"
     first = replace(three[0], members=None)
-    assert [seat.id for seat in live_members(survey(first, *three[1:]), [first, *three[1:]])] == [1, 2, 3]
+    assert [member.id for member in live_members(survey(first, *three[1:]), [first, *three[1:]])] == [1, 2, 3]
 
 
 def test_the_headline_gives_three_reasons_and_each_finding_appears_once() -> None:
@@ -52,7 +52,7 @@ def test_the_force_flag_on_a_runs_own_container_needs_no_repair() -> None:
     made = {ROLE_LABEL: "joining", RUN_LABEL: "r1"}
     for labels, forced in (({}, True), (made, False)):
         own = container(forced=True, labels=labels)
-        there = survey(serves(1, 1, containers=(own,), keeps=(reset_run_dir("r1"),)))
+        there = survey(serves(1, 1, containers=(own,), run_dirs=(reset_run_dir("r1"),)))
         assert (
             quorum_held._runs_with_force_new_cluster(there, members_of_configuration(there, configuration((1,))))
             is forced
@@ -95,7 +95,11 @@ def test_a_host_that_is_declared_dead_is_not_reported_as_a_non_member() -> None:
 
 def test_nothing_is_called_healthy_finished_or_repaired_without_a_member_list() -> None:
     """The list is queried after the health check, and quorum may be lost in between."""
-    cases: list[dict[str, Any]] = [{}, {"keeps": (reset_run_dir("r1"),)}, {"containers": (container(name="etcd-old"),)}]
+    cases: list[dict[str, Any]] = [
+        {},
+        {"run_dirs": (reset_run_dir("r1"),)},
+        {"containers": (container(name="etcd-old"),)},
+    ]
     for more in cases:
         found = judged(serves(1, 1, 2, 3, members=None, **more), serves(2, 1, 2, 3, members=None), node(3))
         assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
@@ -103,5 +107,5 @@ def test_nothing_is_called_healthy_finished_or_repaired_without_a_member_list() 
 
 
 def test_an_open_run_on_a_healthy_cluster_is_reported_and_finished() -> None:
-    found = judged(serves(1, 1, keeps=(reset_run_dir("r1"),)))
+    found = judged(serves(1, 1, run_dirs=(reset_run_dir("r1"),)))
     assert found.remedy is Remedy.FINISH and "run-open" in {each.code for each in found.findings}

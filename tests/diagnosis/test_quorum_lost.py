@@ -55,7 +55,7 @@ def test_a_quorum_of_intact_stopped_voters_is_started(voters: tuple[int, ...], s
 )
 def test_the_reason_for_a_reset_names_an_open_repair_but_not_an_open_reset(kind: str, said: str) -> None:
     """The run has not moved any data yet."""
-    first = replace(stopped(1), keeps=(reset_run_dir("r1", kind),))
+    first = replace(stopped(1), run_dirs=(reset_run_dir("r1", kind),))
     found = diagnose(survey(first, node(2, containers=DOWN), node(3, containers=DOWN)), RecoverOptions())
     assert (found.remedy, found.why) == (Remedy.RESET, said)
 
@@ -101,10 +101,10 @@ def test_rebuilding_from_a_complete_wal_is_preferred_to_another_members_database
 
 
 def test_data_is_reported_as_moved_only_if_a_run_has_backed_it_up() -> None:
-    there = node(1, None, keeps=(reset_run_dir("r1"),))
+    there = node(1, None, run_dirs=(reset_run_dir("r1"),))
     assert quorum_lost._survivor_in_backup_finding(there) is None
     told = quorum_lost._survivor_in_backup_finding(
-        node(1, None, keeps=(reset_run_dir("r1"), reset_run_dir("r2", original=True)))
+        node(1, None, run_dirs=(reset_run_dir("r1"), reset_run_dir("r2", original=True)))
     )
     assert told is not None and "run r2 has moved to a backup" in told.message
 
@@ -152,7 +152,7 @@ def test_members_that_cannot_be_queried_block_even_with_unknown_peer_urls() -> N
 
 
 def test_a_member_with_new_data_from_an_open_repair_can_be_the_survivor() -> None:
-    first = replace(stopped(1), keeps=(reset_run_dir("r1", "repair", original=True),))
+    first = replace(stopped(1), run_dirs=(reset_run_dir("r1", "repair", original=True),))
     assert (
         diagnose(survey(first, node(2, containers=DOWN), node(3, containers=DOWN)), RecoverOptions()).remedy
         is Remedy.RESET

@@ -55,7 +55,7 @@ def test_the_revision_passes_that_of_an_unknown_recovery_at_the_same_time():
 def test_the_run_remembers_the_removal_after_the_fence_has_hidden_the_log():
     plan = plan_for_survey(two_of_three(symptoms=Symptoms(removed=True)), WITHOUT_N3)
     step = next(step for step in plan.steps if isinstance(step, OpenRun) and step.node == "n2")
-    fenced = two_of_three(keeps=(RunDir(plan.run, step.paths.root, step.pin),))
+    fenced = two_of_three(run_dirs=(RunDir(plan.run, step.paths.root, step.manifest),))
     assert diagnose(fenced, WITHOUT_N3).remedy is Remedy.RESET
 
 

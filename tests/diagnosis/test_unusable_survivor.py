@@ -86,8 +86,8 @@ def test_a_run_whose_manifest_names_no_survivor_is_closed_without_one() -> None:
     fleet = FakeFleet.broken(3)
     finish(fleet, RecoverOptions())
     run = "r20260103T000000Z-beef"
-    pin = RunManifest(run, "fake", "", "2026-01-03T00:00:00Z", Remedy.RESET.value)
-    fleet.node("n1").keeps[run] = RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", pin, containers=True)
+    manifest = RunManifest(run, "fake", "", "2026-01-03T00:00:00Z", Remedy.RESET.value)
+    fleet.node("n1").run_dirs[run] = RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", manifest, containers=True)
     seen = fleet.survey()
     plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run=run, started="")
     assert plan is not None

@@ -56,10 +56,10 @@ def check(
 
 def test_a_healthy_cluster_passes_every_check() -> None:
     seen = healthy_survey()
-    judgement = run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen))
-    assert [each.name for each in judgement.checks if not each.ok] == []
-    assert judgement.ok
-    assert judgement.hash_equal is True
+    verification = run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen))
+    assert [each.name for each in verification.checks if not each.ok] == []
+    assert verification.ok
+    assert verification.hash_equal is True
 
 
 def test_the_member_count_is_worded_in_singular_or_plural() -> None:
@@ -72,9 +72,9 @@ def test_the_member_count_is_worded_in_singular_or_plural() -> None:
 @pytest.mark.parametrize("other", [(8, 0), (7, 3), None])
 def test_a_different_or_missing_hash_or_compaction_fails_the_content_check(other: tuple[int, int] | None) -> None:
     hashes = Hashes(30, {"n1": (7, 0), "n2": other, "n3": (7, 0)})
-    judgement = run_verification_checks(healthy_survey(), hashes, expect_all_hosts_as_members(healthy_survey()))
+    verification = run_verification_checks(healthy_survey(), hashes, expect_all_hosts_as_members(healthy_survey()))
     assert not check("same content", healthy_survey(), hashes).ok
-    assert judgement.hash_equal is (False if other == (8, 0) else None)
+    assert verification.hash_equal is (False if other == (8, 0) else None)
 
 
 def test_two_leaders_or_two_cluster_ids_fail_the_cluster_check() -> None:
@@ -112,7 +112,7 @@ def test_a_second_container_fails_the_check_if_it_runs_or_would_start() -> None:
     assert check("no second container", beside(seen, "n1")).ok
     assert not check("no second container", beside(seen, "n1", restart_policy="always")).ok
     assert not check("no second container", beside(seen, "n1", state="running")).ok
-    labels = {RUN_LABEL: RUN, ROLE_LABEL: Role.QUARANTINE.value}
+    labels = {RUN_LABEL: RUN, ROLE_LABEL: Role.ISOLATED.value}
     assert not check("no second container", beside(seen, "n1", labels=labels)).ok
 
 
@@ -194,15 +194,15 @@ def test_one_differing_member_is_replaced_but_three_different_hashes_need_a_rest
     seen = healthy_survey()
     found = {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}
 
-    def cure(hashes: Hashes) -> str:
+    def hint(hashes: Hashes) -> str:
         return next(
             c.hint
             for c in run_verification_checks(seen, hashes, expect_all_hosts_as_members(seen)).checks
             if c.name == "same content"
         )
 
-    assert "`fleetrecover recover` replaces this member" in cure(Hashes(10, found))
-    assert "snapshot restore" in cure(Hashes(10, found | {"n3": (9, 0)}))
+    assert "`fleetrecover recover` replaces this member" in hint(Hashes(10, found))
+    assert "snapshot restore" in hint(Hashes(10, found | {"n3": (9, 0)}))
 
 
 def test_the_advice_for_an_unreachable_host_is_to_run_diagnose() -> None:
@@ -312,13 +312,13 @@ def test_hashes_split_two_against_two_need_a_restore() -> None:
     seen = fleet.survey()
     for second, alone in (((8, 0), False), ((7, 0), True)):
         hashes = Hashes(10, {"n1": (7, 0), "n2": second, "n3": (8, 0), "n4": (7, 0)})
-        cure = next(
+        hint = next(
             c.hint
             for c in run_verification_checks(seen, hashes, expect_all_hosts_as_members(seen)).checks
             if c.name == "same content"
         )
-        assert ("replaces this member" in cure) is alone
-        assert ("--replace-living" in cure) is not alone
+        assert ("replaces this member" in hint) is alone
+        assert ("--replace-living" in hint) is not alone
 
 
 def test_old_data_on_a_non_member_is_reported_only_if_a_container_could_start_on_it() -> None:
@@ -405,9 +405,9 @@ def test_the_survivor_of_an_open_run_is_not_replaced_by_the_members_that_joined_
     finish(fleet, RecoverOptions())
     seen = fleet.survey()
     for node in seen.nodes:
-        seen = with_node_facts(seen, node.name, keeps=tuple(replace(keep, finished=False) for keep in node.run_dirs))
-    cure = check("same content", seen, Hashes(30, {"n1": (8, 0), "n2": (7, 0), "n3": (7, 0)})).hint
-    assert "snapshot restore" in cure and "replaces this member" not in cure
+        seen = with_node_facts(seen, node.name, run_dirs=tuple(replace(keep, finished=False) for keep in node.run_dirs))
+    hint = check("same content", seen, Hashes(30, {"n1": (8, 0), "n2": (7, 0), "n3": (7, 0)})).hint
+    assert "snapshot restore" in hint and "replaces this member" not in hint
 
 
 # --- who is in the member list ---
@@ -483,7 +483,7 @@ def test_a_container_that_a_unit_recreates_needs_no_restart_policy(policy: str) 
     line = "/usr/bin/docker run --name etcd etcd:v3.4"
     unit = Supervisor(SupervisorKind.UNIT, "etcd.service", line, active=True, service="simple", settings=True)
     seen = with_container(survey(serving(1, starters=(unit,))), "etcd1", restart_policy=policy)
-    assert check("restart policies", seen) == CheckResult("restart policies", True, "no on etcd1", cure="")
+    assert check("restart policies", seen) == CheckResult("restart policies", True, "no on etcd1", hint="")
     of_the_runs_copy = Expectation(("etcd1",), {}, policies={"etcd1": "always"})
     assert check("restart policies", seen, expected=of_the_runs_copy).ok
 

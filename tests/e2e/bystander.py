@@ -25,7 +25,7 @@ from tests.e2e.tool import Tool
 NAME = "ledger"
 DATA = f"/var/lib/{NAME}"
 CLIENT_PORT, PEER_PORT = 3379, 3380
-PATIENCE = 120.0
+TIMEOUT = 120.0
 _PROGRAMS = f"/opt/{NAME}"
 _UNIT = """[Service]
 ExecStart={command}
@@ -66,7 +66,7 @@ class Bystander:
             self._write_inventory()
             for host in self.hosts:
                 self._start_member(host)
-            wait_until(lambda: all(map(self._write, self.hosts)), "the bystander's first writes", PATIENCE)
+            wait_until(lambda: all(map(self._write, self.hosts)), "the bystander's first writes", TIMEOUT)
             self._break_and_recover()
         except BaseException:
             self._remove()
@@ -89,7 +89,7 @@ class Bystander:
     def settled_state(self) -> dict[str, str]:
         """Return the `state` once it has come back from what the test has done to its hosts."""
         for host in self._running():
-            wait_until(lambda host=host: self._ask(host, "/version", port=PEER_PORT), f"{NAME} on {host}", PATIENCE)
+            wait_until(lambda host=host: self._ask(host, "/version", port=PEER_PORT), f"{NAME} on {host}", TIMEOUT)
         return self.state()
 
     def is_intact(self) -> bool:

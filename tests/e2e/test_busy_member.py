@@ -53,7 +53,7 @@ def test_a_busy_members_database_is_surveyed_and_compared_with_a_backup(fleet):
             assert node.db_problem is None and len(node.db.members) == 1
             assert node.status.revision <= node.db.revision <= lab.client().revision()
         for run in ("same", "other"):
-            keeping = replace(node, keeps=(RunDir(run, f"/root/{run}", None, original=True),))
+            keeping = replace(node, run_dirs=(RunDir(run, f"/root/{run}", None, original=True),))
             [data] = probe_run_backups(replace(survey, nodes=(keeping,)), transport, run).nodes[0].run_dir(run).kept
             assert (data.differs is None) == (run == "same")
         assert "key-page" in transport.sent

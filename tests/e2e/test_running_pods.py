@@ -18,7 +18,7 @@ from tests.harness.faulty import Point
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
-PATIENCE = 600
+TIMEOUT = 600
 LEASES = {"leader-elect-lease-duration": "60s", "leader-elect-renew-deadline": "45s", "leader-elect-retry-period": "5s"}
 """A busy machine would make the leaders lose the usual lease of 15 s."""
 
@@ -50,7 +50,7 @@ class Cluster(Stacked):
                 return error.status == done_before
             return True
 
-        wait_until(is_accepted, f"{method} {path}", PATIENCE, 1)
+        wait_until(is_accepted, f"{method} {path}", TIMEOUT, 1)
 
     def containers(self, app):
         """Return the ids of an application's running containers on each node, from containerd and not from Kubernetes."""
@@ -67,7 +67,7 @@ class Cluster(Stacked):
         def is_so():
             return all(len(ids) == count for ids in self.containers(app))
 
-        wait_until(is_so, f"{count} containers of {app} on every node", PATIENCE, 2)
+        wait_until(is_so, f"{count} containers of {app} on every node", TIMEOUT, 2)
 
     def deploy(self, app):
         """Create a Deployment, and wait until it runs on every node."""
@@ -96,7 +96,7 @@ class Cluster(Stacked):
 
         self.change("DELETE", f"{DEPLOYMENTS}/{app}", None, 404)
         self.await_containers(app, 0)
-        wait_until(has_no_pods, f"the pods of {app} to be deleted", PATIENCE, 1)
+        wait_until(has_no_pods, f"the pods of {app} to be deleted", TIMEOUT, 1)
 
 
 class ThreeApiServers(Stacked):
@@ -112,7 +112,7 @@ class ThreeApiServers(Stacked):
 
     def await_api_servers(self):
         for host in self.lab.hosts:
-            wait_until(self.api(host.name).is_ready, f"the API server on {host.name}", PATIENCE, 1)
+            wait_until(self.api(host.name).is_ready, f"the API server on {host.name}", TIMEOUT, 1)
 
     def lose_disks(self, *hosts):
         for host in hosts:  # with its kubelet, the last node would join again on its empty disk

@@ -54,7 +54,7 @@ def leader_of(lab: Lab) -> str:
     """Who leads now, by everybody's own answer."""
     for host in lab.hosts:
         node = node_of(lab, host.name, Processes())
-        said = node.read(Processes().ctl(node.one("etcd")).query_status())
+        said = node.read(Processes().etcdctl(node.one("etcd")).query_status())
         if said.leader == said.header.member_id:
             return host.name
     raise AssertionError("nobody leads")

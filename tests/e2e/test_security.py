@@ -162,7 +162,7 @@ def test_a_forged_run_record_is_refused_without_a_crash(fleet: Fleet) -> None:
     for name in ("etcd2", "etcd3"):
         lab.remove_etcd(name)
         lab.wipe(name)
-    pin = {
+    manifest = {
         "run": "../../../tmp/pwned",
         "cluster": lab.name,
         "survivor": "nobody\x1b[2J",
@@ -172,7 +172,7 @@ def test_a_forged_run_record_is_refused_without_a_crash(fleet: Fleet) -> None:
     root = lab.host("etcd3").path("/var/lib/etcd.fleetrecover")
     for run in ("r9", "r9..x", "..", "r 9"):
         (root / run / "original" / "member").mkdir(parents=True, exist_ok=True)
-        (root / run / "run.json").write_text(json.dumps(pin))
+        (root / run / "run.json").write_text(json.dumps(manifest))
     ran = tool.run("recover", "--yes", lab.name)
     assert ran.code in (12, 20), ran.err
     assert "Traceback" not in ran.err

@@ -134,10 +134,10 @@ def test_a_crash_is_quoted_from_dockers_log_and_the_printed_commands_work(three,
     lab.shell("etcd3", f"mv /root/m {MANIFEST}")
     wait_until(lambda: "gone.crt: no such file" in tool.run("diagnose", "-v").out, "etcd's error", 120, 2)
     own = node_of(lab, "etcd1", StaticPods()).one("etcd")
-    hand = PodManualCommands(on_docker=True)
-    assert "gone.crt" in lab.shell("etcd3", f"{hand.logs('etcd')} 2>&1")
-    assert "k8s_etcd_etcd-node3" in lab.shell("etcd3", hand.list())
-    assert "node3" in lab.shell("etcd1", StaticPods().hand.etcdctl(own, "member list"))
+    manual_commands = PodManualCommands(on_docker=True)
+    assert "gone.crt" in lab.shell("etcd3", f"{manual_commands.logs('etcd')} 2>&1")
+    assert "k8s_etcd_etcd-node3" in lab.shell("etcd3", manual_commands.list())
+    assert "node3" in lab.shell("etcd1", StaticPods().manual_commands.etcdctl(own, "member list"))
 
 
 def test_a_scheduled_snapshot_is_restored(three):

@@ -34,7 +34,7 @@ def run_container(lab: Lab, name: str, options: str, script: str = SLEEP, host: 
 
 def users_of_data(lab: Lab) -> dict[str, tuple[str, bool]]:
     """Run the guard on etcd1, and return the mount of each container that it names, and whether that runs etcd."""
-    probe = find_data_users(Containers("docker").quiet(DATA, ""))
+    probe = find_data_users(Containers("docker").in_use_guard(DATA, ""))
     done = lab.exec("etcd1", ["sh"], input=probe.command.script.encode(), timeout=60)
     users = probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr))
     assert (done.returncode, done.stderr) == (71 if users else 0, b"")

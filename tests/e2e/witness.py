@@ -44,9 +44,9 @@ _KEPT_WRITES = 300
 """A compaction keeps the history of the last minute. An API server keeps that of five."""
 WRITES_A_SECOND = 5
 """Through all members together."""
-PATIENCE = 120.0
+TIMEOUT = 120.0
 """Seconds for what must happen. Only a failing test waits that long."""
-LOGIN_PATIENCE = 15.0
+LOGIN_TIMEOUT = 15.0
 """Each login costs etcd a bcrypt hash. Clients that give up early and log in again keep a busy cluster from ever catching up."""
 
 
@@ -69,7 +69,7 @@ class Gateway:
     def ask(self, path: str, **body) -> dict:
         if self._password and not self._login:
             login = {"name": "root", "password": self._password}
-            token = self._post("auth/authenticate", login, max(self._timeout, LOGIN_PATIENCE))["token"]
+            token = self._post("auth/authenticate", login, max(self._timeout, LOGIN_TIMEOUT))["token"]
             self._login = {"Authorization": token}
         return self._post(path, body, self._timeout)
 
@@ -199,7 +199,7 @@ class Witness:
 
     # --- the clients ---
 
-    def connect(self, host: str, timeout: float = PATIENCE) -> closing[Gateway]:
+    def connect(self, host: str, timeout: float = TIMEOUT) -> closing[Gateway]:
         return closing(Gateway(self.lab, host, self.password, timeout))
 
     @property
@@ -213,13 +213,13 @@ class Witness:
 
     def wait_for_writes(self, writes: int = 5) -> None:
         wanted = len(self.writes) + writes
-        wait_until(lambda: len(self.writes) >= wanted, "acknowledged writes", PATIENCE)
+        wait_until(lambda: len(self.writes) >= wanted, "acknowledged writes", TIMEOUT)
 
     def wait_for_members(self, *hosts: str) -> None:
         """Wait until each of these members has committed a write, and so has applied all that was acknowledged before."""
         since = len(self.writes)
         wait_until(
-            lambda: {write.host for write in self.writes[since:]}.issuperset(hosts), f"writes on {hosts}", PATIENCE
+            lambda: {write.host for write in self.writes[since:]}.issuperset(hosts), f"writes on {hosts}", TIMEOUT
         )
 
     def _keep_writing(self, host: str) -> None:

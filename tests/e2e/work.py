@@ -24,7 +24,7 @@ NODES = 10
 COMPACT_EVERY = 10.0
 """Seconds. Kubernetes compacts every five minutes, which a test would never meet."""
 TIMEOUT = 3.0
-PATIENCE = 180.0
+WAIT_TIMEOUT = 180.0
 
 
 class Work:
@@ -58,9 +58,9 @@ class Work:
     def wait_for_writes(self, keys: int = 3) -> None:
         """Wait until that many more keys are acknowledged, and the watcher has seen the last."""
         wanted = len(self.acknowledged) + keys
-        wait_until(lambda: len(self.acknowledged) >= wanted, "writes", PATIENCE)
+        wait_until(lambda: len(self.acknowledged) >= wanted, "writes", WAIT_TIMEOUT)
         last = list(self.acknowledged)[-1]
-        wait_until(lambda: last in self.watched, f"the watcher to see {last}", PATIENCE)
+        wait_until(lambda: last in self.watched, f"the watcher to see {last}", WAIT_TIMEOUT)
 
     def postpone_compaction(self) -> None:
         self._compact_at = float("inf")
@@ -84,7 +84,7 @@ class Work:
             changed, deleted = list(self.acknowledged)[:2]
             self.client.put(changed, "lost", "etcd2")
             self.client.delete(deleted, "etcd2")
-            wait_until(lambda: deleted not in self.watched, "the watcher to see the deletion", PATIENCE)
+            wait_until(lambda: deleted not in self.watched, "the watcher to see the deletion", WAIT_TIMEOUT)
             lab.kill_all_at_once()
         lab.wipe("etcd2")
         lab.wipe("etcd3")

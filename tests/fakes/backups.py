@@ -113,7 +113,7 @@ class BackedUpCluster(LocalTransport):
                 "members": surveys.members(1, 2),
                 "containers": (etcd,),
                 "clock_offset": float(self.skew[host]),
-                "keeps": self.run_dirs,
+                "run_dirs": self.run_dirs,
                 **self.more_facts,
             }
             nodes.append(surveys.node(number, **facts))

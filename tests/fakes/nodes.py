@@ -184,7 +184,7 @@ class Node:
     accessible: bool = True
     others: list[Container] = field(default_factory=list)
     kept: Log | None = None
-    keeps: dict[str, RunDir] = field(default_factory=dict)
+    run_dirs: dict[str, RunDir] = field(default_factory=dict)
     earlier: list[Log] = field(default_factory=list)  # what earlier runs have kept
     unit: Unit | None = None
     made: int = 0  # how often the unit has made the container anew
@@ -239,7 +239,7 @@ class FakeFleet:
         twin = copy.copy(self)
         twin.live = list(self.live)
         twin.nodes = [
-            replace(node, others=list(node.others), keeps=dict(node.keeps), earlier=list(node.earlier))
+            replace(node, others=list(node.others), run_dirs=dict(node.run_dirs), earlier=list(node.earlier))
             for node in self.nodes
         ]
         return twin
@@ -258,7 +258,7 @@ class FakeFleet:
         status = None
         if healthy and node.data is not None:
             me = next(member for member in self.live if member.id == node.data.node_id)
-            proofs = (keep.proof for each in self.nodes for keep in each.keeps.values() if keep.proof is not None)
+            proofs = (keep.proof for each in self.nodes for keep in each.run_dirs.values() if keep.proof is not None)
             revision = max((proof.served_revision for proof in proofs), default=30)
             status = EtcdStatus(self.version, me.id, CLUSTER, self.live[0].id, 3, 50, revision, 1, me.is_learner, True)
         log = node.data or node.kept
@@ -267,10 +267,10 @@ class FakeFleet:
             reachable=True,
             hostname=node.name,
             cli_version="20.10",
-            containers=mark_permanent_containers(node.containers, node.keeps.values()),
+            containers=mark_permanent_containers(node.containers, node.run_dirs.values()),
             images=frozenset(text for c in node.containers for text in (c.image, c.image_id)),
             data=self._data_dir(node),
-            keeps=tuple(self._as_seen(node, keep) for keep in node.keeps.values()),
+            run_dirs=tuple(self._as_seen(node, keep) for keep in node.run_dirs.values()),
             log=log,
             log_problem=None if log else Problem("missing", "no WAL there"),
             db=make_db(log, self.version) if self.databases and log is not None else None,
@@ -327,7 +327,7 @@ class FakeFleet:
                     yield partial(self._change, node, target.id, restart_policy="no")
                     yield partial(self._change, node, target.id, state="exited")
                     yield partial(self._change, node, target.id, name=target.keep_as)
-            case s.KeepData():
+            case s.BackUpData():
                 yield lambda: self._together(node)
                 yield lambda: self._wal_aside(node, step)
                 yield lambda: self._move_aside(node, step)
@@ -356,12 +356,12 @@ class FakeFleet:
                 yield lambda: self._change(node, "quarantine", state="running")
             case s.ProveSeed():
                 yield from self._prove(node, step)
-            case s.AdoptSeed():
+            case s.InstallSeed():
                 yield lambda: self._drop_ours(node)
                 yield lambda: self._adopt_seed(node, step)
-            case s.Quarantine():
+            case s.ResetInIsolation():
                 yield from self._quarantine(node, step)
-            case s.Adopt():
+            case s.InstallCopy():
                 yield lambda: self._drop_ours(node)
                 yield lambda: self._wal_first(node)
                 yield lambda: self._adopt(node, step)
@@ -404,7 +404,7 @@ class FakeFleet:
                 yield lambda: self._together(node)
                 yield lambda: self._keep(node, step.paths, finished=True, noted=step.proof)
             case _:
-                raise AssertionError(f"the fake fleet does not know {type(step).__name__}")
+                raise AssertionError(f"the fake fleet does not know {step.code}")
 
     def do(self, steps: Iterable[s.Step]) -> None:
         """All effects of these steps, one after another."""
@@ -475,18 +475,18 @@ class FakeFleet:
             self._start(node, found.id)
 
     def _keep(self, node: Node, paths: RunPaths, **parts: object) -> None:
-        keep = node.keeps.get(paths.run) or RunDir(paths.run, paths.root, None)
-        node.keeps[paths.run] = replace(keep, **parts)
+        keep = node.run_dirs.get(paths.run) or RunDir(paths.run, paths.root, None)
+        node.run_dirs[paths.run] = replace(keep, **parts)
 
     def _begin(self, node: Node, step: s.OpenRun) -> None:
         """A run that was undone there begins anew."""
-        if step.paths.run in node.keeps and node.keeps[step.paths.run].undone:
-            del node.keeps[step.paths.run]
-        self._keep(node, step.paths, pin=replace(step.pin, host=step.node))
+        if step.paths.run in node.run_dirs and node.run_dirs[step.paths.run].undone:
+            del node.run_dirs[step.paths.run]
+        self._keep(node, step.paths, manifest=replace(step.manifest, host=step.node))
 
     def _write_down(self, node: Node, paths: RunPaths) -> None:
         """What the containers are when the run begins; written once."""
-        if not node.keeps[paths.run].policies:
+        if not node.run_dirs[paths.run].policies:
             theirs = [c for c in node.containers if c.role is None]
             names, policies = {c.id: c.name for c in theirs}, {c.id: c.restart_policy for c in theirs}
             self._keep(node, paths, containers=True, policies=policies, names=names)
@@ -512,11 +512,11 @@ class FakeFleet:
     def _together(self, node: Node) -> None:
         """A WAL that was parted from its data goes back to it; what a closed run keeps is not looked at."""
         if node.parted is not None:
-            keep = node.keeps[node.parted[0]]
+            keep = node.run_dirs[node.parted[0]]
             assert not keep.finished and not keep.undone, "a run was closed over a log that lies astray"
             node.parted = None
 
-    def _wal_aside(self, node: Node, step: s.KeepData) -> None:
+    def _wal_aside(self, node: Node, step: s.BackUpData) -> None:
         assert node.serving is None, "a log is moved while an etcd runs on it"
         if node.wal and node.data is not None:
             node.parted = (step.paths.run, step.part)
@@ -525,23 +525,23 @@ class FakeFleet:
         """The proven copy's WAL goes to its own place."""
         node.bare = node.wal and node.data is None
 
-    def _move_aside(self, node: Node, step: s.KeepData) -> None:
+    def _move_aside(self, node: Node, step: s.BackUpData) -> None:
         assert node.serving is None, "data is moved while an etcd runs on it"
         node.parted = None
         if node.bare:
             assert step.part != "original", "a copy of ours would be taken for the original"
             node.bare = False
-            self._keep(node, step.paths, discarded=(*node.keeps[step.paths.run].discarded, step.part))
+            self._keep(node, step.paths, discarded=(*node.run_dirs[step.paths.run].discarded, step.part))
         if node.data is None:
             return
         if step.part == "original":
-            assert not node.keeps[step.paths.run].original, "the original would be moved over another one"
+            assert not node.run_dirs[step.paths.run].original, "the original would be moved over another one"
             node.earlier += [node.kept] if node.kept is not None else []
             node.kept, node.data = node.data, None
             self._keep(node, step.paths, original=True)
         else:
             node.data = None
-            self._keep(node, step.paths, discarded=(*node.keeps[step.paths.run].discarded, step.part))
+            self._keep(node, step.paths, discarded=(*node.run_dirs[step.paths.run].discarded, step.part))
 
     def _keep_elsewhere(self, node: Node, paths: RunPaths) -> None:
         node.kept = node.data
@@ -551,7 +551,7 @@ class FakeFleet:
         node.data = None
         self._keep(node, paths, partial=True)
 
-    def _quarantine(self, node: Node, step: s.Quarantine) -> Iterator[Effect]:
+    def _quarantine(self, node: Node, step: s.ResetInIsolation) -> Iterator[Effect]:
         assert node.container is not None
         apart = f"{step.paths.path_of('booted')}/member/wal:/wal/etcd"
         binds = step.spec.binds if isinstance(step.spec, ContainerSpec) else ()  # a service sees the host's own files
@@ -577,7 +577,7 @@ class FakeFleet:
             self._keep(node, step.paths, partial=True, work=False, **booted)
 
     def _seeded(self, node: Node, step: s.SeedData) -> None:
-        assert step.part == "original" or self.node(step.source).keeps[step.kept.run].bumped, "its source is missing"
+        assert step.part == "original" or self.node(step.source).run_dirs[step.kept.run].bumped, "its source is missing"
         node.seed = self._log_of(step.source, step.seed)
         assert node.seed.configuration_at_end.voters == step.voters
         self._keep(node, step.paths, partial=False, work=True)
@@ -624,10 +624,10 @@ class FakeFleet:
         yield lambda: self._keep(node, step.paths, booted=False, work=True)
         yield lambda: self._keep(node, step.paths, proof=proof)
 
-    def _adopt_seed(self, node: Node, step: s.AdoptSeed) -> None:
+    def _adopt_seed(self, node: Node, step: s.InstallSeed) -> None:
         assert node.data is None and node.seed is not None
         assert (node.seed.node_id, node.seed.hard_state) == (step.member_id, HardState(step.term, 0, step.index))
-        chief = next(n for n in self.nodes if any(keep.proof for keep in n.keeps.values()))
+        chief = next(n for n in self.nodes if any(keep.proof for keep in n.run_dirs.values()))
         mine = self._heirs(chief)
         whole = [n for n in mine if n.seed is not None or (n.data and n.data.hard_state.term >= step.term)]
         least = len(mine) // 2 + 1 if self.writable_first else len(mine)
@@ -635,7 +635,7 @@ class FakeFleet:
         node.data, node.seed = node.seed, None
         self._keep(node, step.paths, work=False)
 
-    def _adopt(self, node: Node, step: s.Adopt) -> None:
+    def _adopt(self, node: Node, step: s.InstallCopy) -> None:
         assert node.data is None and node.kept is not None
         alone = voters_only(node.kept, node.kept.node_id)
         beyond = dict.fromkeys(alone.removed, node.kept.last.index + 1)
@@ -655,19 +655,19 @@ class FakeFleet:
             assert not any(n.data and n.data.hard_state.term < MARGIN for n in self.nodes if n.serving), (
                 "an old one runs"
             )
-        reset = any(keep.proof for keep in node.keeps.values())
+        reset = any(keep.proof for keep in node.run_dirs.values())
         voters = [node.data.node_id] if reset else [n.number for n in self.nodes]
         if node.data.hard_state.term > MARGIN:
             voters = sorted(node.data.configuration_at_end.voters)
         up = [n for n in self.nodes if n.serving and n.data is not None]
         if len(up) > len(voters) // 2:
-            self.live = [self._seat(node.data, number) for number in voters]
+            self.live = [self._member(node.data, number) for number in voters]
 
     def _member(self, number: int, name: str, *, member_id: int | None = None, learner: bool = False) -> LiveMember:
         urls = (f"https://{address(number)}:2380",)
         return LiveMember(member_id or number, name, urls, (), learner)
 
-    def _seat(self, log: Log, number: int) -> LiveMember:
+    def _member(self, log: Log, number: int) -> LiveMember:
         """A member as a log knows it; one that it does not know has the address of its number."""
         known = next((m for m in log.configuration_at_end.members if m.id == number), None)
         if known is None or not known.peer_urls:
@@ -731,9 +731,9 @@ class FakeFleet:
         self.live = [replace(m, is_learner=False) if m.peer_urls == urls else m for m in self.live]
 
 
-def _quarantine(own: Container, step: s.Quarantine | s.BootSeed, *, forced: bool) -> Container:
+def _quarantine(own: Container, step: s.ResetInIsolation | s.BootSeed, *, forced: bool) -> Container:
     """What a copy runs in."""
-    labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.QUARANTINE.value}
+    labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.ISOLATED.value}
     return replace(
         own,
         id="quarantine",

@@ -85,7 +85,7 @@ def assert_whole(fleet: FakeFleet, diagnosis: Diagnosis, wish: RecoverOptions) -
     wanted = {node.name for node in fleet.nodes if node.name not in wish.dead}
     assert diagnosis.verdict is Verdict.HEALTHY, diagnosis.why
     assert diagnosis.open_run is None
-    assert {seat.host for seat in diagnosis.voters} == wanted
+    assert {member.host for member in diagnosis.voters} == wanted
     for node in fleet.nodes:
         if node.name in wanted:
             assert [c.name for c in node.containers] == ["etcd"]

@@ -18,7 +18,7 @@ from tests.planning.builders import plan_restore
 RUN = "r1"
 
 
-NEIGHBOURS = ("etcd-rolling-snapshots", "kube-apiserver")
+DEPENDENTS = ("etcd-rolling-snapshots", "kube-apiserver")
 
 
 class RestoreFleet(UndoFleet):
@@ -27,7 +27,7 @@ class RestoreFleet(UndoFleet):
     def __init__(self, nodes: list[Node]) -> None:
         super().__init__(nodes)
         self.states = {node.name: RestoreState() for node in nodes if node.accessible}
-        self.running = {node.name: set(NEIGHBOURS) for node in nodes if node.accessible}
+        self.running = {node.name: set(DEPENDENTS) for node in nodes if node.accessible}
 
     def copy(self) -> Self:
         twin = super().copy()
@@ -42,7 +42,7 @@ class RestoreFleet(UndoFleet):
 
     def effects(self, step: s.Step) -> Iterator[Effect]:
         node, name = self.node(step.node), step.node
-        if isinstance(step, s.AdoptRestored | s.StartNew) and node.unit is not None:
+        if isinstance(step, s.InstallRestored | s.StartNew) and node.unit is not None:
             yield lambda: self._unit_is_out_of_the_way(node)
         match step:
             case s.NoteRestore():
@@ -53,19 +53,19 @@ class RestoreFleet(UndoFleet):
                 yield lambda: None
             case s.RestoreData() | s.RestoreAndBump():
                 yield lambda: self.part(name, "restored")
-            case s.StopNeighbours():
+            case s.StopDependents():
                 yield lambda: self.note_stopped(name, step.names)
                 yield self.running[name].clear
-            case s.KeepData():
+            case s.BackUpData():
                 yield from super().effects(step)
                 yield lambda: self.part(name, "original")
-            case s.AdoptRestored():
+            case s.InstallRestored():
                 yield lambda: self._wal_first(node)
                 yield lambda: self.move_in(node)
                 yield lambda: self.part(name, "adopted")
             case s.StartNew():
                 yield lambda: self.start_new(node, step)
-            case s.StartNeighbours() | s.StartStopped():
+            case s.StartDependents() | s.StartStopped():
                 yield lambda: self.running[name].update(self.states[name].stopped)
             case _:
                 yield from super().effects(step)
@@ -91,8 +91,8 @@ class RestoreFleet(UndoFleet):
 
     def plan(self, dead: tuple[str, ...]) -> RestorePlan:
         """The plan, as the same command makes it now."""
-        there = dict.fromkeys(self.running, NEIGHBOURS)
-        return plan_restore(self.survey(), states=self.states, neighbours=there, dead=dead, replace_living=True)
+        there = dict.fromkeys(self.running, DEPENDENTS)
+        return plan_restore(self.survey(), states=self.states, dependents=there, dead=dead, replace_living=True)
 
     def undo(self) -> list[s.Step]:
         """What `undo` would do now."""

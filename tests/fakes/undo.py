@@ -37,7 +37,7 @@ class UndoFleet(FakeFleet):
                 yield lambda: self._change(node, step.container_id, restart_policy=step.restart_policy)
                 if step.start:
                     yield lambda: self._start(node, step.container_id)
-            case s.StopNeighbours() | s.StartStopped() | s.RemoveStaged():
+            case s.StopDependents() | s.StartStopped() | s.RemoveStaged():
                 pass
             case s.MarkUndone():
                 yield lambda: self._together(node)
@@ -59,7 +59,7 @@ class UndoFleet(FakeFleet):
             node.container = None
 
     def _record(self, node: Node, step: s.OpenRun) -> None:
-        keep = node.keeps[step.paths.run]
+        keep = node.run_dirs[step.paths.run]
         if keep.containers or not step.records_containers:
             return
         theirs = [c for c in node.containers if c.role is None]
@@ -75,7 +75,7 @@ class UndoFleet(FakeFleet):
 
     def _withdraw(self, node: Node, step: s.PutDataBack) -> None:
         assert node.serving is None, "data is moved while an etcd runs on it"
-        keep = node.keeps[step.paths.run]
+        keep = node.run_dirs[step.paths.run]
         if node.wal and not (keep.original or keep.no_data):
             return  # it is back, and its log was the last
         node.data, node.bare = None, False
@@ -89,7 +89,7 @@ class UndoFleet(FakeFleet):
             self._keep(node, step.paths, original=False)
 
     def _forget(self, node: Node, run: str) -> None:
-        node.keeps.pop(run, None)
+        node.run_dirs.pop(run, None)
         node.kept = None
 
 

@@ -130,8 +130,8 @@ class Scenario:
 
     def run_step(self, step: s.Step) -> StepResult:
         self.looks_before_changes = self.looks_before_changes or self.looks
-        self.done.append(f"{type(step).__name__} on {step.node}")
-        return StepResult(type(step).__name__, step.node, 0.0, "", self.fails)
+        self.done.append(f"{step.code} on {step.node}")
+        return StepResult(step.code, step.node, 0.0, "", self.fails)
 
     def env(self, confirm: Callable[..., None] = lambda *_: None) -> RecoverEnvironment:
         fleet = self.surveys[0].fleet

@@ -25,7 +25,7 @@ from tests.worlds.builders import off, product, say, serving, stopped, wiped  # 
 from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
 
-CURE = "replace the fuse, then run the same command again"
+HINT = "replace the fuse, then run the same command again"
 
 
 def reinstalled(world, *hosts):
@@ -73,7 +73,7 @@ def commands():
     return found
 
 
-def blown(step, hint=CURE, exit_code=1):
+def blown(step, hint=HINT, exit_code=1):
     return CommandFailed(step.node, "the fuse has blown", exit_code=exit_code, hint=hint)
 
 
@@ -100,7 +100,7 @@ def ending_of(world, command):
     return caught.value
 
 
-@pytest.mark.parametrize("hint", [CURE, None], ids=["with advice", "without"])
+@pytest.mark.parametrize("hint", [HINT, None], ids=["with advice", "without"])
 @pytest.mark.parametrize("kind", list(dict.fromkeys(list_step_classes())), ids=lambda kind: kind.__name__)
 def test_a_step_that_fails_ends_with_the_writable_members_and_a_step_to_take_first(kind, hint, monkeypatch):
     world, command = commands().get(kind) or in_a_restore(monkeypatch, kind)
@@ -135,7 +135,7 @@ def test_under_an_alarm_the_cluster_is_not_called_available(monkeypatch):
     error = ending_of(serving(1, 5), lambda world: recover(env(world), RecoverOptions()))
     assert error.message.endswith("No member takes writes, because of the alarm NOSPACE.")
     assert not re.search("available|leader|voter", error.message)
-    assert error.hint == CURE
+    assert error.hint == HINT
 
 
 @pytest.mark.parametrize("back", [True, False])

@@ -78,7 +78,7 @@ def test_the_second_voter_of_two_is_left_out_although_it_is_unreachable(monkeypa
     before_step(monkeypatch, s.AddMember, "n3", lambda: world.power(world.host("n2"), "cut"))
     report = recover(env(world), RecoverOptions(method="reset"))
     assert (report.exit_code, report.missing) == (10, ("n2",))
-    first, second = (kept.pin.bump for __, kept in sorted(world.host("n1").kept.items()))
+    first, second = (kept.manifest.bump for __, kept in sorted(world.host("n1").kept.items()))
     assert first > 0 and second == 0, "a rebuild that loses nothing records so, in case it has to be resumed"
     assert available(world) == {1, 3} and has_all_writes(world)
 
@@ -193,7 +193,7 @@ def test_a_run_continues_without_lost_hosts_unless_they_are_a_quorum(voters, los
     )
 
 
-@pytest.mark.parametrize(("kind", "code"), [(s.KeepData, 21), (s.Join, 10)])
+@pytest.mark.parametrize(("kind", "code"), [(s.BackUpData, 21), (s.Join, 10)])
 def test_a_lost_host_is_not_left_out_while_it_and_a_dead_one_have_the_old_data(kind, code, monkeypatch):
     world = cluster()
     off(world, "n2", "n3")

@@ -45,8 +45,10 @@ class Notes(list):
 
 def new_hosts(*runs, count=2):
     """Hosts at 192.0.2.N without containers. The last one has the records of these runs."""
-    keeps = tuple(RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", None, containers=True) for run in runs)
-    nodes = [node(n, containers=(), hostname=f"new{n}", keeps=keeps if n == count else ()) for n in range(1, count + 1)]
+    run_dirs = tuple(RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", None, containers=True) for run in runs)
+    nodes = [
+        node(n, containers=(), hostname=f"new{n}", run_dirs=run_dirs if n == count else ()) for n in range(1, count + 1)
+    ]
     return survey(*(replace(each, host=replace(each.host, address=f"192.0.2.{n}")) for n, each in enumerate(nodes, 1)))
 
 

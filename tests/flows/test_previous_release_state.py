@@ -23,7 +23,7 @@ from fleetrecover.model import Host
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.runtime.containers import Containers
-from fleetrecover.steps import Adopt, CopyData, Quarantine
+from fleetrecover.steps import CopyData, InstallCopy, ResetInIsolation
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
@@ -44,8 +44,10 @@ def data(tmp_path: Path) -> Path:
     write_member_dir(path / "member", RESET)
     run = tmp_path / "etcd.fleetrecover" / RUN
     run.mkdir(parents=True, mode=0o700)
-    pin = {"cluster": "fake", "dead": [], "kind": "reset", "run": RUN, "started": "2026-01-01T00:00:00Z"}
-    (run / "run.json").write_text(json.dumps(pin | {"survivor": "n1", "tool": "fleetrecover 0.1.0"}, indent=1) + "\n")
+    manifest = {"cluster": "fake", "dead": [], "kind": "reset", "run": RUN, "started": "2026-01-01T00:00:00Z"}
+    (run / "run.json").write_text(
+        json.dumps(manifest | {"survivor": "n1", "tool": "fleetrecover 0.1.0"}, indent=1) + "\n"
+    )
     before = {
         "Id": OWN.id,
         "Name": "/etcd",
@@ -78,7 +80,7 @@ def facts(data: Path) -> NodeFacts:
         containers=(replace(OWN, state="exited", data_path=str(data)),),
         images=frozenset({OWN.image, OWN.image_id}),
         data=listing.data,
-        keeps=listing.keeps,
+        run_dirs=listing.run_dirs,
         hold=listing.hold,
     )
     return replace(seen, log=in_place(data)) if listing.data.has_member else seen
@@ -112,7 +114,7 @@ def test_a_run_left_open_by_the_previous_release_is_resumed(data: Path) -> None:
     assert (found.remedy, found.forbidding_finding) == (Remedy.RESET, None)
     plan = make_plan(seen, found, RecoverOptions(), run="r2", started="2026-01-02T00:00:00Z")
     assert (plan.run, plan.survivor, plan.joins) == (RUN, "n1", ("n2", "n3"))
-    assert not any(isinstance(step, CopyData | Quarantine | Adopt) for step in plan.steps)
+    assert not any(isinstance(step, CopyData | ResetInIsolation | InstallCopy) for step in plan.steps)
 
 
 @pytest.mark.long
@@ -120,9 +122,9 @@ def test_a_run_of_0_7_0_has_the_end_of_the_survivors_log(data: Path) -> None:
     run = data.with_name("etcd.fleetrecover") / RUN
     assert (keep_of(data).proof.last, keep_of(data).manifest.missed) == (0, ())
     proof = json.loads((run / "proof.json").read_text()) | {"last": 14}
-    pin = json.loads((run / "run.json").read_text()) | {"tool": "fleetrecover 0.7.0", "missed": [["r1", proof]]}
+    manifest = json.loads((run / "run.json").read_text()) | {"tool": "fleetrecover 0.7.0", "missed": [["r1", proof]]}
     (run / "proof.json").write_text(json.dumps(proof))
-    (run / "run.json").write_text(json.dumps(pin))
+    (run / "run.json").write_text(json.dumps(manifest))
     found = keep_of(data)
     assert (found.proof.last, found.manifest.missed) == (14, (("r1", found.proof),))
 
@@ -133,7 +135,7 @@ def test_a_run_of_the_previous_release_is_undone(data: Path) -> None:
     assert (original.index, original.member_id, original.cluster_id, original.problem) == (13, 1, CLUSTER, None)
     assert original.voters == {1, 2, 3}
     plan = u.make_undo_plan(seen, RUN)
-    assert [type(step).__name__ for part in plan.stages for step in part.steps if step.node == "n1"][:3] == [
+    assert [step.code for part in plan.stages for step in part.steps if step.node == "n1"][:3] == [
         "BeginUndo",
         "Fence",
         "PutDataBack",
@@ -141,7 +143,7 @@ def test_a_run_of_the_previous_release_is_undone(data: Path) -> None:
     paths = RunPaths(f"{data}.fleetrecover", RUN)
     for action in (
         actions.mark_run_state(paths, "undoing"),
-        actions.restore_original_data(Containers("true").quiet, paths, str(data)),
+        actions.restore_original_data(Containers("true").in_use_guard, paths, str(data)),
     ):
         assert LocalShell().run(action.command).ok
     assert not is_reset_copy_installed(facts(data), RUN)

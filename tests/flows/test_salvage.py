@@ -480,8 +480,8 @@ def test_the_record_of_a_restore_or_the_wal_tells_its_snapshot_from_others(pasts
         assert node.pair is None and "bump of unknown size" in node.check.rejected[0]
         survey, db = hosts.surveyed(), damage.facts_of(past.backup)
         record = Restored(db.revision, db.consistent_index, (), raised, node.log.cluster_id, ())
-        run = RunDir("r", "", pin=RunManifest("r", "test", "", "", "restore", restored=record))
-        survey = replace(survey, nodes=(replace(survey.nodes[0], keeps=(run,)),))
+        run = RunDir("r", "", manifest=RunManifest("r", "test", "", "", "restore", restored=record))
+        survey = replace(survey, nodes=(replace(survey.nodes[0], run_dirs=(run,)),))
         [node] = check_files_and_compare_hashes(survey, hosts.transport, RecoverOptions(), ReadCache()).nodes
     assert bool(node.database_doubt) is not bool(raised) and hosts.served(node, USUAL) == state
 

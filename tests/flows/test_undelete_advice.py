@@ -22,8 +22,8 @@ TAKEN = {"monday": datetime(2027, 1, 4, tzinfo=UTC), "tuesday": datetime(2027, 1
 def searched(monkeypatch, *, undoes="r1", original=True, snapshots=(), given=""):
     """Return the names that are opened in search of the keys, in order."""
     manifest = RunManifest(RUN, "prod", "etcd2", "", "reset", undoes=undoes)
-    keeps = (RunDir(RUN, f"/runs/{RUN}", manifest, original=original, finished=True),)
-    nodes = [surveys.node(n, status=surveys.status(n, healthy=True, leader=1), keeps=keeps) for n in (1, 2)]
+    run_dirs = (RunDir(RUN, f"/runs/{RUN}", manifest, original=original, finished=True),)
+    nodes = [surveys.node(n, status=surveys.status(n, healthy=True, leader=1), run_dirs=run_dirs) for n in (1, 2)]
     reader = SimpleNamespace(survey=surveys.survey(*nodes), transport=None, events=Quiet())
     opened = []
 

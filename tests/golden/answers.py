@@ -32,7 +32,7 @@ from fleetrecover.model import Result
 from fleetrecover.runtime.containers import Containers
 
 CTL = etcdctl.Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379")
-PIN = {"run": "r1", "cluster": "prod", "survivor": "n1", "started": "2026", "kind": "reset", "dead": ["n3"]}
+MANIFEST = {"run": "r1", "cluster": "prod", "survivor": "n1", "started": "2026", "kind": "reset", "dead": ["n3"]}
 PROOF = {"revision": 30, "hash": 7, "compact_revision": -1, "member_id": 1, "cluster_id": 9, "version": "3.4"}
 BEFORE = [
     {
@@ -65,7 +65,7 @@ part=original
 part=proof.json
 part=undoing
 part=finished
-pin={json.dumps(PIN)}
+pin={json.dumps(MANIFEST)}
 proof={json.dumps(PROOF)}
 before={json.dumps(BEFORE)}
 keepsize=7
@@ -279,8 +279,8 @@ def _snapshots() -> Iterator[Asked]:
         f"part=snapshot.db\npart=adopted\nstopped=a\nstopped=b\nnote={note}\ntrial={note}\nodd\n",
     )
     yield "restore_state nothing", state, ""
-    neighbours = restore.inspect_dependents("docker", ["x"])
-    yield "neighbours", neighbours, "/a id running always 2026 3\n/b id exited 2026 0\n/c id\n"
+    dependents = restore.inspect_dependents("docker", ["x"])
+    yield "neighbours", dependents, "/a id running always 2026 3\n/b id exited 2026 0\n/c id\n"
     yield "scheduler", schedule.detect_scheduler(), "systemd\n"
     yield "scheduler nothing", schedule.detect_scheduler(), "\n"
     status = schedule.read_schedule_status(schedule.SchedulePaths("/s"))

@@ -92,16 +92,16 @@ def _actions() -> Iterator[Made]:
         yield f"copy_original{odd}", a.make_working_copy(paths, "/d", need=5000)
         yield (
             f"keep_elsewhere{odd}",
-            a.back_up_to_work_dir(Containers("docker").quiet, paths, "/d", work_dir="/w", need=5000),
+            a.back_up_to_work_dir(Containers("docker").in_use_guard, paths, "/d", work_dir="/w", need=5000),
         )
-        yield f"move_aside{odd}", a.move_data_to_backup(Containers("docker").quiet, paths, "/d")
-        yield f"put_data_back{odd}", a.restore_original_data(Containers("docker").quiet, paths, "/d")
-        yield f"reunite{odd}", a.restore_separated_wal(Containers("docker").quiet, paths, "/d")
+        yield f"move_aside{odd}", a.move_data_to_backup(Containers("docker").in_use_guard, paths, "/d")
+        yield f"put_data_back{odd}", a.restore_original_data(Containers("docker").in_use_guard, paths, "/d")
+        yield f"reunite{odd}", a.restore_separated_wal(Containers("docker").in_use_guard, paths, "/d")
         yield f"remove_run{odd}", a.remove_run(paths)
         yield f"ensure_data_dir{odd}", a.ensure_data_dir("/d", "1000:1000", "0700", "system_u:object_r:x", paths)
         yield f"append_to_wal{odd}", a.append_to_wal(paths, APPEND)
     yield "adopt another part", a.install_verified_copy(PLAIN, SHELL_ODD, "restored")
-    yield "move_aside another part", a.move_data_to_backup(Containers("podman").quiet, APART, "/d", "withdrawn")
+    yield "move_aside another part", a.move_data_to_backup(Containers("podman").in_use_guard, APART, "/d", "withdrawn")
     yield "as_data", a.copy_data_dir_access("/d", "/x")
     yield "beat", a.write_lock_heartbeat(PLAIN, "token", 3)
     yield "break_hold", a.break_lock(PLAIN, "dead")
@@ -433,7 +433,7 @@ def _snapshots() -> Iterator[Made]:
     yield "receive", s.receive_snapshot("/f", 1 << 20, "ab" * 32)
     yield "remove_file", s.remove_file("/f")
     yield "remove_staged_parts", restore.remove_staged_parts(PLAIN, with_snapshot=True)
-    yield "inherit_snapshot", restore.inherit_snapshot(PLAIN, RunPaths(PLAIN.keep_root, "r0"))
+    yield "inherit_snapshot", restore.inherit_snapshot(PLAIN, RunPaths(PLAIN.backup_root, "r0"))
     yield "create_stopped_list", restore.create_stopped_list(PLAIN)
     yield "remove_part", restore.remove_run_subdirs(PLAIN, "restored", "trial")
     yield "install_schedule first", schedule.install_schedule(WHERE, "echo\n", "cron", 300, db_size=10**8)

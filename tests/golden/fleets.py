@@ -14,7 +14,7 @@ from fleetrecover.planning.undo.planner import make_undo_plan
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting
 from tests.fakes.recovery import RUN, all_steps, finish, planned
-from tests.fakes.restore import NEIGHBOURS, RestoreFleet, broken as to_restore
+from tests.fakes.restore import DEPENDENTS, RestoreFleet, broken as to_restore
 from tests.fakes.undo import UndoFleet, put_back
 from tests.golden.stage import Situation
 
@@ -48,7 +48,7 @@ def serving(nodes: int = 3) -> UndoFleet:
     for node in fleet.nodes:
         assert node.container is not None and node.data is not None
         node.container = replace(node.container, state="running")
-        fleet.live.append(fleet._seat(node.data, node.number))
+        fleet.live.append(fleet._member(node.data, node.number))
     return fleet
 
 
@@ -67,7 +67,7 @@ def interrupted(fleet: UndoFleet, kind: str, wish: RecoverOptions | None = None)
         _, plan = planned(fleet, wish)
         assert plan is not None, f"no step {kind}"
         for step in all_steps(plan):
-            if type(step).__name__ == kind:
+            if step.code == kind:
                 return fleet
             fleet.do([step])
     raise AssertionError(kind)
@@ -175,7 +175,7 @@ def situation_of(fleet: UndoFleet) -> Situation:
     """What a look at it shows, and how far a restore is."""
     if not isinstance(fleet, RestoreFleet):
         return Situation(fleet.survey())
-    return Situation(fleet.survey(), states=fleet.states, neighbours=dict.fromkeys(fleet.running, NEIGHBOURS))
+    return Situation(fleet.survey(), states=fleet.states, dependents=dict.fromkeys(fleet.running, DEPENDENTS))
 
 
 def half_restored(stage: str) -> RestoreFleet:

@@ -60,7 +60,7 @@ class Situation:
     survey: Survey
     hashes: Hashes | None = None
     states: Mapping[str, RestoreState] = field(default_factory=dict)
-    neighbours: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    dependents: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     catalogue: Catalogue = field(default_factory=lambda: Catalogue((), None))
     taken: tuple[SnapshotSeen, ...] = ()
     work_dir: WorkDir | None = None
@@ -157,7 +157,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     yield secrets, "token_hex", lambda _n=8: "70ce"
     yield restore.RestorePlanner, "read_restore_states", lambda *_: dict(situation.states)
     yield restore.RestorePlanner, "fetch_and_check_snapshot", lambda *_: situation.chosen
-    yield restore.RestorePlanner, "query_dependent_containers", lambda *_: dict(situation.neighbours)
+    yield restore.RestorePlanner, "query_dependent_containers", lambda *_: dict(situation.dependents)
     yield (
         restore.RestorePlanner,
         "collect_restore_tools",

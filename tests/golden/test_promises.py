@@ -58,7 +58,7 @@ def test_clean_finished_shows_everything_that_the_answer_removes(height: int) ->
     for node in fleet.nodes:
         for run, size in runs.items():
             keep = RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", RunManifest(run, "fake", "n1", "", "repair"))
-            node.keeps[run] = replace(keep, finished=True, bytes=size * 10**6)
+            node.run_dirs[run] = replace(keep, finished=True, bytes=size * 10**6)
     told = said(fleet, "clean", "--finished", height=height)
     for run, size in runs.items():
         assert f"run {run} on n1, n2, n3 ({3 * size}.0 MB)" in told

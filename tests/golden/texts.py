@@ -55,14 +55,14 @@ def _sent(plan: Any, fleet: Fleet, scripts: Scripts) -> Iterator[str]:
             names = " ".join(
                 _keep(step, name, script, scripts) for name, script in _scripts(step, runtime_of(fleet, step.node))
             )
-            yield f"  {step.node} {type(step).__name__}: {names or 'nothing'}"
+            yield f"  {step.node} {step.code}: {names or 'nothing'}"
 
 
 def _scripts(step: Step, rt: Runtime) -> Iterator[tuple[str, str]]:
     if isinstance(step, ActionStep):
         yield from ((action.command.name, action.command.script) for action in step.actions(rt))
     elif shown := step.explain(rt).commands:
-        yield f"shown-{type(step).__name__}", "\n".join(shown)
+        yield f"shown-{step.code}", "\n".join(shown)
 
 
 def _keep(step: Step, name: str, script: str, scripts: Scripts) -> str:

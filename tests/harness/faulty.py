@@ -152,7 +152,7 @@ class FaultyTransport(SshTransport):
         return self._counted(step, command.name if writes else f"read {command.name}")
 
     def _counted(self, step: Any, name: str) -> Point:
-        key = Point(type(step).__name__, step.node, RUN_ID.sub("", name))
+        key = Point(step.code, step.node, RUN_ID.sub("", name))
         with _guard:
             nth = _counts.get(key, 0)
             _counts[key] = nth + 1

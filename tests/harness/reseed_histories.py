@@ -113,7 +113,7 @@ def reseed(world: World, acknowledged: set[str], control: bool) -> None:
     world.count.pending = bool(log.conf_changes_above_commit)
     subprocess.run(["cp", "-a", "--sparse=always", str(world.member(choice.survivor).data), str(source)], check=True)
     made = plan(world, choice, logs, readable)
-    removed = {seat.id for seat in made.removed}
+    removed = {raft_member.id for raft_member in made.removed}
     disks = {m.name: m.data for m in world.members if world.ids[m.name] not in {h.member.id for h in made.heirs}}
     for heir in made.heirs:
         seed_from(source, world.member(heir.host).data, made.seed_for(heir), log)
@@ -141,12 +141,14 @@ def plan(world: World, choice: Choice, logs: Mapping[str, Any], readable: Sequen
     log = logs[choice.survivor]
     at_hand = [m for m in world.members if m in readable or world.dice.random() < 0.5]
     hosts = {world.ids[member.name]: member.name for member in at_hand}
-    seats = [
+    members = [
         ClusterMember(m.id, m.name, m.peer_urls, m.learner, hosts.get(m.id)) for m in log.configuration_at_end.members
     ]
-    heirs = tuple(SeedTarget(seat.host, seat) for seat in seats if seat.host is not None)
+    heirs = tuple(SeedTarget(raft_member.host, raft_member) for raft_member in members if raft_member.host is not None)
     term = max(max(each.hard_state.term, each.last.term) for each in logs.values()) + MARGIN
-    return ReseedSpec(choice.survivor, log, term, heirs, tuple(seat for seat in seats if seat.host is None))
+    return ReseedSpec(
+        choice.survivor, log, term, heirs, tuple(raft_member for raft_member in members if raft_member.host is None)
+    )
 
 
 def prove(world: World, made: ReseedSpec, source: Path) -> tuple[int, int, frozenset[str]]:
@@ -228,7 +230,7 @@ def stored(world: World, made: ReseedSpec, member: Member) -> None:
     # before 3.5.20 a promotion is not written there, reseeded or not
     assert set(said) == set(wanted), (world.version, said, wanted)
     assert said == wanted or world.version_of(member) < (3, 6), (said, wanted)
-    assert {seat.id for seat in made.removed} <= db.removed
+    assert {raft_member.id for raft_member in made.removed} <= db.removed
     if db.conf_state is not None and world.version_of(member) >= (
         3,
         5,

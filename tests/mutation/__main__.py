@@ -63,7 +63,7 @@ def main() -> int:
         asked.seed,
         asked.jobs,
         asked.out,
-        asked.patience,
+        asked.timeout,
         frozenset(again),
         not asked.no_types,
         changed,

@@ -3,7 +3,7 @@
 A mutant lives in a forked child: its function's code is exchanged there, so nothing is imported anew and nothing is
 written. Tests that are quick and about little else go first, and the sooner the more mutants they have killed. It is killed
 by the first test that fails, or by taking far more of the processor than its tests did without it. One that outlives all the
-tests that `patience` allows for has lived: what is told is a lower bound of what the suite notices.
+tests that `timeout` allows for has lived: what is told is a lower bound of what the suite notices.
 
 A test's first kill is believed only when the same tests pass in such a child without any mutant: one that cannot be run twice, or
 after a fork, would else kill all that it reaches.
@@ -76,7 +76,7 @@ class Trial:
 class Runner:
     """One run over the mutants of `paths`. `sample`: how many of them, drawn by `seed`; 0 means all.
 
-    `patience`: for how many seconds of tests a mutant is run, the quickest tests first. `again`: just those of these names
+    `timeout`: for how many seconds of tests a mutant is run, the quickest tests first. `again`: just those of these names
     (`name_of`). `types`: whether the type checker is asked, too.
     """
 
@@ -85,7 +85,7 @@ class Runner:
     seed: int
     jobs: int
     out: Path
-    patience: float = 60.0
+    timeout: float = 60.0
     again: frozenset[str] = frozenset()
     types: bool = True
     lines: Mapping[Path, Collection[int]] | None = None  # if given, only the mutants on these lines
@@ -120,11 +120,11 @@ class Runner:
         print(f"{len(chosen)} mutants, seed {self.seed}, {len(session.items)} tests", file=screen)
         lived = chosen
         if self.types:
-            lived = self.run(session, lived, min(GLANCE, self.patience), screen)
+            lived = self.run(session, lived, min(GLANCE, self.timeout), screen)
             untyped = set(refused(lived))
             print(f"{len(untyped)} of {len(lived)} that lived so far are refused by the type checker", file=screen)
             lived = [mutant for mutant in lived if mutant not in untyped]
-        self.lived = lived = self.run(session, lived, self.patience, screen)
+        self.lived = lived = self.run(session, lived, self.timeout, screen)
         for mutant in lived:
             print(f"lived: {mutant.told}", file=screen)
         killed = len(chosen) - len(lived)
@@ -193,7 +193,7 @@ class Runner:
 
     # --- the mutants ---
 
-    def run(self, session: pytest.Session, chosen: list[Mutant], patience: float, screen: TextIO) -> list[Mutant]:
+    def run(self, session: pytest.Session, chosen: list[Mutant], timeout: float, screen: TextIO) -> list[Mutant]:
         """Those that outlive so many seconds of tests. Raises RuntimeError where one cannot be put in place."""
         gc.unfreeze()
         for cache in _caches():  # what they have answered without any mutant
@@ -208,7 +208,7 @@ class Runner:
             while waiting or running:
                 while waiting and len(running) < self.jobs:
                     mutant = waiting.pop()
-                    begun = Trial(mutant, self.judges(mutant, patience))
+                    begun = Trial(mutant, self.judges(mutant, timeout))
                     running[self.start(session, begun, functions)] = begun
                 pid, status = os.wait()
                 if pid not in running:
@@ -259,7 +259,7 @@ class Runner:
         finally:
             os._exit(code)
 
-    def judges(self, mutant: Mutant, patience: float) -> list[int]:
+    def judges(self, mutant: Mutant, timeout: float) -> list[int]:
         """So many seconds of the tests that reach it. Those first that are quick, about little else, and have killed its like."""
         function = _function(mutant)
         tests = self.reached.get((*function, mutant.statement))
@@ -273,7 +273,7 @@ class Runner:
             return (0.001 + self.took[n]) * self.wide[n] / (1 + self.killed[n]) / (100 if n in near else 1)
 
         ordered = sorted(tests - self.unfit, key=cost)
-        return ordered[: max(1, bisect(list(accumulate(self.took[n] for n in ordered)), patience))]
+        return ordered[: max(1, bisect(list(accumulate(self.took[n] for n in ordered)), timeout))]
 
     def passes(self, session: pytest.Session, trial: Trial) -> bool:
         for at, number in enumerate(trial.tests, 1):

@@ -94,10 +94,10 @@ def fleet_with_failed_join(*, running: bool, keep: str) -> FakeFleet:
     node.container, node.others = aside, [joiner]
     if not running:
         node.data = None
-    pin = RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
+    manifest = RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
     if keep != "gone":
-        node.keeps[RUN] = RunDir(
-            RUN, PATHS.root, pin, containers=True, policies={own.id: "always"}, finished=keep == "finished"
+        node.run_dirs[RUN] = RunDir(
+            RUN, PATHS.root, manifest, containers=True, policies={own.id: "always"}, finished=keep == "finished"
         )
     return fleet
 
@@ -201,8 +201,8 @@ def restore_inputs(survey: Survey, **more: Any) -> RestoreInputs:
         dead=dead,
         states=more.pop("states", {}),
         tools=more.pop("tools", dict.fromkeys(names, ETCDUTL)),
-        neighbours=more.pop("neighbours", {}),
-        seats=diagnose(survey, RecoverOptions(dead)).members,
+        dependents=more.pop("dependents", {}),
+        members=diagnose(survey, RecoverOptions(dead)).members,
         open_run=find_open_run(survey, with_idle_restores=True),
         **more,
     )
@@ -215,12 +215,12 @@ def plan_restore(survey: Survey, **more: Any) -> RestorePlan:
 
 
 def with_open_run(survey: Survey, kind: str, *, original: bool) -> Survey:
-    pin = RunManifest("r0", survey.fleet.cluster, "n1", "2020-01-01T00:00:00Z", kind)
+    manifest = RunManifest("r0", survey.fleet.cluster, "n1", "2020-01-01T00:00:00Z", kind)
     nodes = []
     for node in survey.nodes:
         names, ran = {c.id: c.name for c in node.containers}, frozenset(c.id for c in node.containers if c.is_running)
-        run_dir = RunDir("r0", "/x", pin, containers=True, original=original, names=names, ran=ran)
-        nodes.append(replace(node, keeps=(run_dir,)))
+        run_dir = RunDir("r0", "/x", manifest, containers=True, original=original, names=names, ran=ran)
+        nodes.append(replace(node, run_dirs=(run_dir,)))
     return replace(survey, nodes=tuple(nodes))
 
 
@@ -287,7 +287,7 @@ def after_each_step(fleet: UndoFleet, wish: RecoverOptions) -> Iterator[UndoFlee
             return
         for step in all_steps(plan):
             fleet.do([step])
-            if any(RUN in node.keeps for node in fleet.nodes):
+            if any(RUN in node.run_dirs for node in fleet.nodes):
                 yield fleet.copy()
 
 
@@ -323,13 +323,13 @@ RUNNING_ETCD = container()
 
 def recorded_run(run: str = RUN, kind: str = "reset", **more: Any) -> RunDir:
     """Return the directory of a run that found the node's original container running."""
-    pin = RunManifest(run, "prod", "etcd1", "2026-01-01T00:00:00Z", kind)
+    manifest = RunManifest(run, "prod", "etcd1", "2026-01-01T00:00:00Z", kind)
     found: dict[str, Any] = {
         "names": {RUNNING_ETCD.id: "etcd"},
         "policies": {RUNNING_ETCD.id: "always"},
         "ran": frozenset({RUNNING_ETCD.id}),
     }
-    return RunDir(run, f"/k/{run}", pin, **({"containers": True} | found | more))
+    return RunDir(run, f"/k/{run}", manifest, **({"containers": True} | found | more))
 
 
 FENCED_NAME = f"etcd.fleetrecover-{RUN}"

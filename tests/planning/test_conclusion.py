@@ -45,7 +45,7 @@ def forced_aside(fleet: FakeFleet) -> None:
 def quarantine_left(fleet: FakeFleet) -> None:
     own = fleet.node("n1").container
     assert own is not None
-    labels = {RUN_LABEL: "r20200101T000000Z-0000", ROLE_LABEL: Role.QUARANTINE.value}
+    labels = {RUN_LABEL: "r20200101T000000Z-0000", ROLE_LABEL: Role.ISOLATED.value}
     left = replace(
         own, id="left", name="q", labels=labels, state="exited", restart_policy="no", network="none", forced=True
     )

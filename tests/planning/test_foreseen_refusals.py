@@ -65,7 +65,7 @@ def test_another_host_whose_data_is_in_use_is_left_out_and_its_data_is_not_moved
     made = plan(with_node(stopped_survey(3, wiped=0), "n2", data_users=(SIDECAR,)), survivor="n1")
     on_host = [step for step in made.steps if step.node == "n2"]
     assert any(isinstance(step, s.Fence) for step in on_host)
-    assert not any(isinstance(step, s.KeepData | s.AdoptSeed | s.Join) for step in on_host)
+    assert not any(isinstance(step, s.BackUpData | s.InstallSeed | s.Join) for step in on_host)
     assert "container backup" in str(made.left_out)
 
 
@@ -102,7 +102,7 @@ def test_an_undo_from_a_work_directory_needs_space_on_both_filesystems(free_ther
         elsewhere_original=200 << 20,
     )
     survey = with_data_dir(
-        with_node(healthy_survey(), "n1", keeps=(run_dir,)), "n1", size=100 << 20, free=free_here << 20
+        with_node(healthy_survey(), "n1", run_dirs=(run_dir,)), "n1", size=100 << 20, free=free_here << 20
     )
     found = foreseen_refusal_finding(survey, [s.PutDataBack("n1", RunPaths("/b", "r1"), "/var/lib/etcd")])
     assert found is None if short is None else f"to {short}, where only" in found.message

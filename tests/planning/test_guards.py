@@ -13,7 +13,7 @@ from fleetrecover.planning.guards import check_plan_invariants
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery import planner as module
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.steps import AddMember, CopyData, Join, OpenRun, Quarantine, Stage, StartOriginal, Step
+from fleetrecover.steps import AddMember, CopyData, Join, OpenRun, ResetInIsolation, Stage, StartOriginal, Step
 from tests.diagnosis.builders import unreachable_node
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import node, survey
@@ -49,8 +49,8 @@ def test_a_reset_with_its_steps_out_of_order_is_rejected() -> None:
 
 
 def test_a_join_with_force_new_cluster_is_rejected() -> None:
-    quarantine, join = one(Quarantine), one(Join)
-    assert isinstance(quarantine, Quarantine) and isinstance(join, Join)
+    quarantine, join = one(ResetInIsolation), one(Join)
+    assert isinstance(quarantine, ResetInIsolation) and isinstance(join, Join)
     with pytest.raises((FleetRecoverError, Refused)):
         check_plan_invariants(
             FLEET.survey().fleet, of(one(StartOriginal, "n1"), one(AddMember), replace(join, spec=quarantine.spec))

@@ -63,9 +63,9 @@ OBSTACLES = {
 }
 WRITES_DATA = (
     s.SeedData,
-    s.AdoptSeed,
+    s.InstallSeed,
     s.RestoreData,
-    s.AdoptRestored,
+    s.InstallRestored,
     s.AddMember,
     s.Join,
     s.StartOriginal,
@@ -142,11 +142,15 @@ def test_a_restore_is_refused_rather_than_leave_out_a_serving_member():
         plan_restore(with_node(healthy_survey(3), "n3", missing_programs=("cp",)), replace_living=True)
 
 
-def unmounted(survey, point="/var/lib/etcd", keep_root=None):
+def unmounted(survey, point="/var/lib/etcd", backup_root=None):
     """n3 has files below the mount point, which its etcd has written since the disk went away."""
     absent = AbsentDisk(point, "/etc/fstab")
     survey = with_data_dir(
-        survey, "n3", absent=absent, has_member=True, keep_root=keep_root or runs_root_for_absent_disk("/var/lib/etcd")
+        survey,
+        "n3",
+        absent=absent,
+        has_member=True,
+        backup_root=backup_root or runs_root_for_absent_disk("/var/lib/etcd"),
     )
     return with_node(survey, "n3", log=None, db=None, log_problem=Problem(UNMOUNTED, "not there"))
 
@@ -197,7 +201,7 @@ def test_left_out_data_is_backed_up_after_the_fence_and_a_quorum_of_it_is_warned
         survey = with_node(survey, host, missing_paths=("/etc/etcd/token.pem",))
     made = by_method(survey, method, survivor="n1")
     for host in hosts:
-        assert [type(step) for step in made.steps if step.node == host] == [s.OpenRun, s.Fence, s.KeepData]
+        assert [type(step) for step in made.steps if step.node == host] == [s.OpenRun, s.Fence, s.BackUpData]
     is_quorum = len(hosts) == 2
     assert made.second_cluster == (hosts if is_quorum else ())
     assert any("second cluster" in note for note in made.notes) is is_quorum
@@ -251,7 +255,7 @@ def test_only_a_unit_that_may_start_etcd_keeps_a_full_host_from_being_left_untou
 
 def test_a_full_disk_with_data_is_not_passed_over():
     survey = with_container(with_full_disk(stopped_survey(3, 0)), "n3", restart_policy="no")
-    assert any(isinstance(step, s.KeepData) and step.node == "n3" for step in plan(survey, survivor="n1").steps)
+    assert any(isinstance(step, s.BackUpData) and step.node == "n3" for step in plan(survey, survivor="n1").steps)
     with pytest.raises(Refused, match="free"):
         plan(with_full_disk(lost(), "n1"))
 

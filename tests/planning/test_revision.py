@@ -38,7 +38,9 @@ def lost(wiped: int = 2, dead: int = 0) -> UndoFleet:
 
 def bumps(plan: Plan) -> list[int]:
     return [
-        step.bump for step in plan.steps if isinstance(step, s.BumpSeed | s.BumpBooted | s.Quarantine) and step.bump
+        step.bump
+        for step in plan.steps
+        if isinstance(step, s.BumpSeed | s.BumpBooted | s.ResetInIsolation) and step.bump
     ]
 
 
@@ -73,24 +75,26 @@ def test_keep_revision_plans_neither_a_bump_nor_a_restart_and_names_the_conseque
 
 
 @METHODS
-@pytest.mark.parametrize("last", [s.KeepData, s.BootSeed | s.RaiseCommit, s.ProveSeed | s.Quarantine, s.StartOriginal])
+@pytest.mark.parametrize(
+    "last", [s.BackUpData, s.BootSeed | s.RaiseCommit, s.ProveSeed | s.ResetInIsolation, s.StartOriginal]
+)
 def test_a_resumed_run_ends_with_one_bump(method: str, last: type[s.Step]) -> None:
     fleet, options = lost(), RecoverOptions(method=method)
     run_until(fleet, options, last)
     assert planned(fleet, options)[1].revision == RAISED
     finish(fleet, options)
-    assert fleet.node("n1").keeps[RUN].proof.bump == AMOUNT
+    assert fleet.node("n1").run_dirs[RUN].proof.bump == AMOUNT
 
 
 @METHODS
 def test_clients_are_restarted_when_data_without_a_bump_is_in_place(method: str) -> None:
     """An older version leaves the same records as --keep-revision does."""
     fleet = lost()
-    run_until(fleet, RecoverOptions(method=method, keep_revision=True), s.AdoptSeed, s.Adopt)
+    run_until(fleet, RecoverOptions(method=method, keep_revision=True), s.InstallSeed, s.InstallCopy)
     _, plan = planned(fleet, RecoverOptions(method=method))
     assert (plan.revision.action, bumps(plan)) == (RevisionAction.RESTART, [])
     for lane in plan.closing.lanes:
-        assert [type(step) for step in lane] == [s.StopNeighbours, s.StartNeighbours, s.FinishRun]
+        assert [type(step) for step in lane] == [s.StopDependents, s.StartDependents, s.FinishRun]
         assert lane[0].names == lane[1].names == CLIENTS
 
 
@@ -99,7 +103,7 @@ def test_undo_restarts_clients_only_if_it_lowers_the_revision_and_counts_no_bump
     fleet = lost()
     finish(fleet, RecoverOptions(method=RESET, keep_revision=keep))
     plan = make_undo_plan(fleet.survey(), RUN)
-    stops = [step for part in plan.stages for step in part.steps if isinstance(step, s.StopNeighbours)]
+    stops = [step for part in plan.stages for step in part.steps if isinstance(step, s.StopDependents)]
     assert [set(CLIENTS) <= set(step.names) for step in stops] == ([] if keep else [True] * 3)
     assert any("the revision goes back down" in warning for warning in plan.warnings) is not keep
     assert plan.written_since == 0
@@ -150,7 +154,7 @@ def test_a_reset_raises_the_term_above_every_known_one():
     fleet = lost()
     __, plan = planned(fleet, RecoverOptions(method=RESET))
     [raising] = [step for step in plan.steps if isinstance(step, s.RaiseCommit)]
-    [isolated] = [step for step in plan.steps if isinstance(step, s.Quarantine)]
+    [isolated] = [step for step in plan.steps if isinstance(step, s.ResetInIsolation)]
     log = fleet.survey().node(plan.survivor).log
     assert raising.append.hard_state.term == isolated.term == log.hard_state.term + MARGIN
     assert (isolated.ended, isolated.last) == (log.last.term, log.last.index)

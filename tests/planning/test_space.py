@@ -41,7 +41,7 @@ def room(*nodes: NodeFacts, work: WorkDir | None = None) -> PlanContext:
 
 def disk(space: int, keep: RunDir | None = None, **data: Any) -> NodeFacts:
     """Return a host with `SIZE` bytes of data and `space` bytes free."""
-    found = node(1, log(1, [(2, 20)]), keeps=(keep,) if keep else ())
+    found = node(1, log(1, [(2, 20)]), run_dirs=(keep,) if keep else ())
     assert found.data is not None
     return replace(found, data=replace(found.data, **({"size": SIZE, "free": space} | data)))
 
@@ -156,7 +156,7 @@ def test_a_reflink_copy_needs_two_segments_plus_the_parts_that_cannot_be_reflink
     enough, short = disk(least, keep, filesystem="xfs", **data), disk(least - 1, keep, filesystem="xfs", **data)
     shares = keep is None or keep.elsewhere is None
     assert size_working_copy(room(enough), enough) == (SIZE, shares)
-    assert [type(step).__name__ for step in plan_reflink_probe(room(enough), enough)] == ["ProbeReflink"] * shares
+    assert [step.code for step in plan_reflink_probe(room(enough), enough)] == ["ProbeReflink"] * shares
     with pytest.raises(Refused):
         size_working_copy(room(short), short)
 

@@ -121,7 +121,7 @@ def test_undo_after_every_effect_restores_the_data_and_releases_the_units(unit: 
         for step in all_steps(plan):
             for effect in fleet.effects(step):
                 effect()
-                if not any(RUN in node.keeps for node in fleet.nodes):
+                if not any(RUN in node.run_dirs for node in fleet.nodes):
                     continue
                 stages = u.make_undo_plan(fleet.survey(), RUN).stages
                 total = sum(1 for part in stages for one in part.steps for _ in fleet.copy().effects(one))
@@ -132,9 +132,9 @@ def test_undo_after_every_effect_restores_the_data_and_releases_the_units(unit: 
                     put_back(again)
                     tried += 1
                     for node, (data, names) in zip(again.nodes, before, strict=True):
-                        assert node.data == data, (type(step).__name__, stop)
+                        assert node.data == data, (step.code, stop)
                         theirs = [c.name for c in node.containers if c.name_before_backup is None]
-                        assert theirs in (names, []), (type(step).__name__, stop)
+                        assert theirs in (names, []), (step.code, stop)
                         assert node.unit is not None
                         back = (theirs, node.unit.active, node.unit.held_by) == (names, unit.active, "")
                         assert back or (node.name != "n1" and not node.unit.active and node.unit.held_by == RUN)
@@ -159,9 +159,9 @@ def test_a_repair_holds_only_the_unit_of_the_replaced_member() -> None:
     fleet = with_units(FakeFleet.broken(3), RECREATING_UNIT)
     finish(fleet, RecoverOptions())
     third = fleet.node("n3")
-    third.data, third.keeps = None, {}
+    third.data, third.run_dirs = None, {}
     for node in fleet.nodes:
-        node.keeps = {}
+        node.run_dirs = {}
     made = [node.made for node in fleet.nodes]
     plan = first_plan(fleet)
     assert plan.remedy is Remedy.REPAIR
@@ -248,9 +248,9 @@ def test_a_unit_cannot_be_held_with_an_unsafe_path_or_if_it_recreates_a_forced_c
     assert describe_why_unit_unblockable(node, unit) == ""
     assert node.data is not None
     assert "my data" in describe_why_unit_unblockable(
-        replace(node, data=replace(node.data, keep_root="/my data")), unit
+        replace(node, data=replace(node.data, backup_root="/my data")), unit
     )
-    assert describe_why_unit_unblockable(replace(node, data=replace(node.data, keep_root="/100%/etcd")), unit)
+    assert describe_why_unit_unblockable(replace(node, data=replace(node.data, backup_root="/100%/etcd")), unit)
     forced = replace(node, containers=(replace(node.containers[0], forced=True),))
     assert "--force-new-cluster" in describe_why_unit_unblockable(forced, unit)
     assert describe_why_unit_unblockable(forced, lost(ATTACHING_UNIT).survey().nodes[0].starters[0]) == ""
@@ -455,7 +455,7 @@ def replace_starters(survey: Survey) -> Survey:
 def test_unit_steps_describe_their_commands_and_a_release_has_a_timeout(unit: Unit) -> None:
     fleet = lost(unit)
     plan = first_plan(fleet)
-    said = {type(step).__name__: headline_and_explanation(step, fleet.survey().fleet) for step in plan.steps}
+    said = {step.code: headline_and_explanation(step, fleet.survey().fleet) for step in plan.steps}
     assert "block the unit" in said["HoldUnit"][0]
     assert "50-fleetrecover.conf" in " ".join(said["HoldUnit"][1].commands)
     assert "daemon-reload" in said["HoldUnit"][1].undo
@@ -477,7 +477,7 @@ def test_an_inactive_unit_is_not_released_if_its_etcd_is_held_back() -> None:
     keep = RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", None)
     for unit, released in ((ATTACHING_UNIT, True), (replace(ATTACHING_UNIT, active=False), False)):
         seen = lost(unit).survey()
-        node = replace(seen.nodes[0], keeps=(keep,))
+        node = replace(seen.nodes[0], run_dirs=(keep,))
         found = u._unblock_units_stages(seen, RUN, [node], StartOrder(None, {node.name: "it is behind"}))
         assert bool(found) is released
 

@@ -81,13 +81,13 @@ def test_json_of_generated_scenarios_matches_the_schemas() -> None:
 
 
 def test_recover_and_verify_json_matches_the_schemas() -> None:
-    judgement = Verification((CheckResult("all voters", True, "3"),), ("a",), 7, True)
+    verification = Verification((CheckResult("all voters", True, "3"),), ("a",), 7, True)
     outcomes = (StepResult("Fence", "a", 0.1, "stopped", None), StepResult("Fence", "b", 0.1, "", Refused("no")))
-    for told in (judgement, None):
+    for told in (verification, None):
         report = RecoveryReport("r1", "recovered", Remedy.RESET, None, 7, 8, told, 1.5, 2.5, outcomes, {"c": "away"})
         check("recover", shown(report_document(report)))
     rest = {"cluster": "prod", "verdict": Verdict.HEALTHY.value, "missing": [], "next": "Nothing to do."}
-    check("verify", shown(verification_document(judgement) | rest))
+    check("verify", shown(verification_document(verification) | rest))
 
 
 def test_the_programs_real_output_matches_the_schemas(
@@ -129,7 +129,7 @@ def test_the_events_of_a_plan_match_the_schema(tmp_path: Path) -> None:
         events.stage_begins(stage)
         for step in stage.steps:
             events.step_begins(step)
-            events.step_ends(step, StepResult(type(step).__name__, step.node, 0.1, "done", None))
+            events.step_ends(step, StepResult(step.code, step.node, 0.1, "done", None))
     events.note("x")
     events.moved("db", 5)
     events.moved("db", 9, ended=True)

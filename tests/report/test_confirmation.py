@@ -8,7 +8,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.report.confirmation import build_consequence_rows, describe_downtime, print_summary
-from fleetrecover.steps import ROLLING, Fence, Stage, StopNeighbours
+from fleetrecover.steps import ROLLING, Fence, Stage, StopDependents
 from fleetrecover.survivor.choice import CONDITION, ProofKind
 from tests.diagnosis.builders import healthy_survey, with_node_facts
 from tests.planning import builders as planning
@@ -103,7 +103,7 @@ def test_only_the_verbose_summary_says_what_happens_if_a_host_fails(whole):
 def test_the_container_that_takes_snapshots_is_no_downtime(names, said):
     survey, diagnosis, plan = fleet(3)
     step = plan.steps[0]
-    stopping = Stage("fence", "", ((StopNeighbours(step.node, step.paths, step.data, names),),))
+    stopping = Stage("fence", "", ((StopDependents(step.node, step.paths, step.data, names),),))
     assert summary(survey, diagnosis, replace(plan, stages=(stopping,)))["Downtime"] == said
 
 

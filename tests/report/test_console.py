@@ -214,7 +214,7 @@ def test_plan_and_progress_use_the_same_step_names() -> None:
     events = console.ConsoleEvents(SafeConsole(file=told, width=160), survey.fleet, verbose=True)
     for step in plan.steps:
         events.step_begins(step)
-        events.step_ends(step, StepResult(type(step).__name__, step.node, 0.1))
+        events.step_ends(step, StepResult(step.code, step.node, 0.1))
         name = step.words
         assert f". {step.node}: {name}" in screen.text
         assert f"✓ {step.node}: {name} (0.1 s)" in told.getvalue()
@@ -224,7 +224,7 @@ def test_plan_and_progress_use_the_same_step_names() -> None:
 # --- checks, reports, runs ---
 
 
-def judgement(*bad: str) -> Verification:
+def verification(*bad: str) -> Verification:
     names = ("members", "healthy", "one cluster", "same content", "revision", "no alarm", "no force flag")
     more = ("restart policies", "no second container", "no returned member")
     return Verification(
@@ -233,26 +233,26 @@ def judgement(*bad: str) -> Verification:
 
 
 def test_every_failed_check_says_what_to_type_and_no_advice_is_repeated() -> None:
-    names = [check.name for check in judgement().checks]
+    names = [check.name for check in verification().checks]
     for name in names:
         screen = Screen(100)
-        console.print_verification_checks(screen.out, judgement(name))
+        console.print_verification_checks(screen.out, verification(name))
         screen.check()
         at = next(n for n, line in enumerate(screen.lines) if line.startswith(f"   FAIL {name:19} "))
         assert "→" in screen.lines[at + 1], name
     screen = Screen(100)
-    console.print_verification_checks(screen.out, judgement(*names, "something new"))
+    console.print_verification_checks(screen.out, verification(*names, "something new"))
     screen.check()
     advice = [line for line in screen.lines if "→" in line]
     assert len(advice) == len(set(advice))
     good = Screen(100)
-    console.print_verification_checks(good.out, judgement())
+    console.print_verification_checks(good.out, verification())
     assert "→" not in good.text and good.text.count("     ok ") == len(names)
 
 
 def report(*steps: str) -> RecoveryReport:
     outcomes = tuple(StepResult(step, "n1", 0.1) for step in steps)
-    return RecoveryReport(RUN, "recovered", Remedy.START, None, 5, 5, judgement(), 1.0, 2.0, outcomes)
+    return RecoveryReport(RUN, "recovered", Remedy.START, None, 5, 5, verification(), 1.0, 2.0, outcomes)
 
 
 def test_clean_is_suggested_only_if_there_are_backups() -> None:

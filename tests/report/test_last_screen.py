@@ -140,5 +140,5 @@ def test_the_last_screen_says_that_the_api_server_is_ready_only_if_that_was_seen
     check = CheckResult(
         READY, True, "on n1, n2" if ready else "run `fleetrecover verify` in a minute", unknown=not ready
     )
-    text = shown(replace(report, judgement=replace(report.verification, checks=(check,))))
+    text = shown(replace(report, verification=replace(report.verification, checks=(check,))))
     assert ("Kubernetes: the API server is ready on n1, n2" in text) is ready

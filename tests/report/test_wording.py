@@ -69,11 +69,11 @@ def test_an_open_restore_blocks_recover_and_advises_repeating_the_restore(stage:
 
 def test_a_run_that_is_being_undone_is_not_offered_to_be_cleaned() -> None:
     survey = FakeFleet.broken(3).survey()
-    pin = RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset")
-    kept = RunDir("r1", "/var/lib/etcd.fleetrecover/r1", pin, finished=True, bytes=10**6)
+    manifest = RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    kept = RunDir("r1", "/var/lib/etcd.fleetrecover/r1", manifest, finished=True, bytes=10**6)
 
-    def codes(*keeps: RunDir) -> set[str]:
-        nodes = tuple(replace(node, keeps=(keep,)) for node, keep in zip(survey.nodes, keeps, strict=True))
+    def codes(*run_dirs: RunDir) -> set[str]:
+        nodes = tuple(replace(node, run_dirs=(keep,)) for node, keep in zip(survey.nodes, run_dirs, strict=True))
         return {finding.code for finding in diagnose(replace(survey, nodes=nodes), RecoverOptions()).findings}
 
     assert "kept-data" in codes(kept, kept, kept)

@@ -35,15 +35,13 @@ def definitions(rt: Runtime, own: Definition, secret: str) -> None:
     """What is made of a definition has what it must have; the one that it is made of stays as it is. `secret` is in it."""
     before, config = rt.document(own), rt.config(own)
     assert not refused(lambda: rt.check_no_force(own)) and refused(lambda: rt.check_isolated(own))
-    forced = rt.quarantined(own, name="copy", data="/copy", wal=None, run=RUN)
-    rt.check_quarantine(forced)
+    forced = rt.isolated(own, name="copy", data="/copy", wal=None, run=RUN)
+    rt.check_isolation(forced)
     rt.check_isolated(forced)
     assert refused(lambda: rt.check_no_force(forced)) and rt.config(forced).force_new_cluster
     assert rt.config(forced).name == config.name and list(rt.config(forced).initial_cluster) == [config.name]
     assert rt.on_host(forced, rt.config(forced).data_dir) == "/copy"
-    alone = rt.quarantined(
-        own, name="copy", data="/copy", wal=None, run=RUN, force=False, extra={"snapshot-count": "1"}
-    )
+    alone = rt.isolated(own, name="copy", data="/copy", wal=None, run=RUN, force=False, extra={"snapshot-count": "1"})
     rt.check_no_force(alone)
     rt.check_isolated(alone)
     assert rt.config(alone).given["snapshot-count"] == "1"
@@ -93,7 +91,7 @@ class Node:
         return found
 
     def quiet(self, data: str) -> bool:
-        lines = "\n".join(["set -eu", *self.rt.quiet(data, "")])
+        lines = "\n".join(["set -eu", *self.rt.in_use_guard(data, "")])
         code = self.send(Command("quiet", lines + "\n")).exit_code
         assert code in (0, STILL_RUNNING)
         return code == 0
@@ -109,7 +107,7 @@ def lives(node: Node, paths: RunPaths, data: str) -> None:
         and own.role is None
         and own.data_path == data
     )
-    assert own.spec is not None and node.read(rt.ctl(own).query_status()).header.member_id
+    assert own.spec is not None and node.read(rt.etcdctl(own).query_status()).header.member_id
     assert node.state("nobody") is None and not node.quiet(data)
     _logs_across_a_restart(node)
     node.act(Action.from_lines("root", [f"mkdir -p {paths.root}"]))
@@ -125,7 +123,7 @@ def lives(node: Node, paths: RunPaths, data: str) -> None:
         "etcd",
     )
     assert node.quiet(data) and node.state("etcd") is None
-    [keep] = node.read(list_data_dir(data)).keeps
+    [keep] = node.read(list_data_dir(data)).run_dirs
     assert keep.names == {own.id: "etcd"} and keep.ran == {own.id} and keep.policies[own.id] == own.restart_policy
     _made_for_a_while(node, own.spec, data)
     node.act(rt.put_back(own.id, "etcd", own.restart_policy, start=False))
@@ -169,11 +167,11 @@ def _made_for_a_while(node: Node, own: Definition, data: str) -> None:
     """A copy in quarantine: it runs, answers where it runs and nowhere else, is known as ours, and goes for its run alone."""
     rt, copy = node.rt, f"{data}.copy"
     node.act(Action.from_lines("copy", [f"rm -rf {copy}", f"cp -a {data} {copy}"]))
-    made = rt.quarantined(own, name="copy", data=copy, wal=None, run=RUN)
+    made = rt.isolated(own, name="copy", data=copy, wal=None, run=RUN)
     node.act(rt.launch(made, "copy"), again=False)
     found = node.one("copy")
     assert (found.role, found.created_by_run, found.is_isolated, found.runs_or_autostarts) == (
-        Role.QUARANTINE,
+        Role.ISOLATED,
         RUN,
         True,
         True,

@@ -76,7 +76,7 @@ class Processes(ContainerDefinitions):
 
     name: str = "process"
     cli: str = "ps"
-    hand: Any = ByHand()
+    manual_commands: Any = ByHand()
     has_login: bool = False
     stretch: float = 1.0
 
@@ -139,10 +139,10 @@ class Processes(ContainerDefinitions):
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
         return join(self.exec(name, environment, words))
 
-    def ctl(self, instance: Container) -> Etcdctl:
+    def etcdctl(self, instance: Container) -> Etcdctl:
         return Etcdctl(self, instance.id, instance.endpoint, instance.tls)
 
-    def quiet(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[str]:
         on_it = f'grep -qF -- {quote(f"--volume={data}:")} "$d/run"'
         return [*_SHELL, f"for d in {ROOT}/*; do if {on_it} && up; then exit {STILL_RUNNING}; fi; done"]
 
@@ -163,7 +163,7 @@ class Processes(ContainerDefinitions):
             flush_path(paths.root),
         )
 
-    def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
+    def stop_dependents(self, paths: RunPaths, names: Sequence[str]) -> Action:
         return _act("stop-neighbours", ":")  # nothing else runs on these hosts
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
@@ -214,7 +214,7 @@ class Processes(ContainerDefinitions):
         same = f'[ "${{d##*/}}" = {quote(name)} ] && ! up || exit {STILL_RUNNING}'
         return _act("remove-kept-container", f"of {quote(identity)} || exit 0", same, 'rm -rf -- "$d"')
 
-    def remove_trials(self, keep_root: str) -> Action:
+    def remove_trials(self, backup_root: str) -> Action:
         return _act("remove-trials", f'for d in {ROOT}/trial-*; do [ ! -e "$d" ] || {{ stop; rm -rf -- "$d"; }}; done')
 
     def rename(self, identity: str, was: str, name: str) -> Action:
@@ -234,7 +234,7 @@ class Processes(ContainerDefinitions):
             "image-load", f"new={quote(reference)}.new", 'cat >"$new" && chmod 755 "$new" && mv "$new" "${new%.new}"'
         )
 
-    def neighbours(self, names: Sequence[str]) -> Probe[tuple[()]]:
+    def dependents(self, names: Sequence[str]) -> Probe[tuple[()]]:
         return Probe(_ask("neighbours", ":"), lambda _: ())
 
 

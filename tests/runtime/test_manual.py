@@ -85,7 +85,7 @@ def test_only_the_manual_commands_module_uses_a_runtimes_changing_commands():
         for module in MODULES
         if not module.startswith((*NOT_ADVICE, manual.__name__))
         for node in nodes_of(module, ast.Attribute)
-        if node.attr in CHANGING_VERBS and ast.unparse(node.value).rpartition(".")[2] in ("hand", "manual_commands")
+        if node.attr in CHANGING_VERBS and ast.unparse(node.value).rpartition(".")[2] == "manual_commands"
     ]
     assert used == []
 

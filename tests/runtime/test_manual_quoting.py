@@ -23,13 +23,13 @@ NO_VALUE = {(ServiceManualCommands, "get_image"), (PodManualCommands, "logs")}
 def commands():
     """Yield every command of every runtime that takes a value, with VALUE for each."""
     instance = replace(make_container(1, 1), name=VALUE, endpoint=VALUE)
-    for hand in (ContainerManualCommands("docker"), ServiceManualCommands(), PodManualCommands()):
-        for name, method in inspect.getmembers(hand, inspect.ismethod):
+    for manual_commands in (ContainerManualCommands("docker"), ServiceManualCommands(), PodManualCommands()):
+        for name, method in inspect.getmembers(manual_commands, inspect.ismethod):
             count = len(inspect.signature(method).parameters)
-            if name.startswith("_") or name in PROSE or not count or (type(hand), name) in NO_VALUE:
+            if name.startswith("_") or name in PROSE or not count or (type(manual_commands), name) in NO_VALUE:
                 continue
             arguments = (instance, "alarm list") if name == "etcdctl" else [VALUE] * count
-            yield pytest.param(method(*arguments), id=f"{type(hand).__name__}.{name}")
+            yield pytest.param(method(*arguments), id=f"{type(manual_commands).__name__}.{name}")
 
 
 @pytest.fixture(scope="module")

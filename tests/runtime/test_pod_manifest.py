@@ -56,9 +56,9 @@ def test_another_host_gets_its_own_name_and_addresses() -> None:
 
 def test_an_isolated_pod_keeps_its_run_labels_in_the_manifest() -> None:
     rt = StaticPods()
-    copied = rt.quarantined(spec_from_manifest(POD, "etcd", "always"), name="c", data="/copy", wal=None, run="r1")
+    copied = rt.isolated(spec_from_manifest(POD, "etcd", "always"), name="c", data="/copy", wal=None, run="r1")
     again = spec_from_manifest(parse(render_manifest(copied), "c"), "c", "no")  # type: ignore[arg-type]
-    assert dict(again.labels) == {RUN_LABEL: "r1", ROLE_LABEL: Role.QUARANTINE.value}
+    assert dict(again.labels) == {RUN_LABEL: "r1", ROLE_LABEL: Role.ISOLATED.value}
     assert again.network == "none" and "/copy:/var/lib/etcd" in again.binds
 
 
@@ -105,7 +105,7 @@ def test_a_temporary_pod_is_shown_with_its_nodes_runtime_command() -> None:
         row |= {"text": base64.b64encode(TEXT.encode()).decode(), "engine": engine, "pods": True}
         [own] = rt.instances(Listed((row,)), lambda _: pytest.fail("there is nothing more to read"))
         assert own.is_running and own.spec is not None and own.data_path == "/var/lib/etcd"
-        copy = rt.quarantined(own.spec, name="c", data="/copy", wal=None, run="r1")
+        copy = rt.isolated(own.spec, name="c", data="/copy", wal=None, run="r1")
         assert rt.shown(copy).startswith(words), rt.shown(copy)
         assert ("--network=none" in rt.shown(copy)) == (engine != "containerd") and "--net-host" not in rt.shown(copy)
 
@@ -126,16 +126,16 @@ def test_crio_without_podman_cannot_be_fenced() -> None:
     ],
 )
 def test_an_unresponsive_runtime_gets_a_matching_hint(said: str, typed: str) -> None:
-    assert typed in StaticPods().hand.when_mute(said, str)
+    assert typed in StaticPods().manual_commands.when_mute(said, str)
 
 
 def test_a_non_root_pod_can_be_reseeded_but_not_reset() -> None:
     rt, own = StaticPods(), spec_from_manifest(changed(securityContext={"runAsUser": 1001}), "etcd", "always")
     with pytest.raises(Unsupported, match="user 1001"):
-        rt.quarantined(own, name="c", data="/copy", wal=None, run="r1")
+        rt.isolated(own, name="c", data="/copy", wal=None, run="r1")
     with pytest.raises(Unsupported, match="user 1001"):
         rt.plain(own, name="etcd", run="r1", role=Role.JOINING)
-    rt.check_isolated(rt.quarantined(own, name="c", data="/copy", wal=None, run="r1", force=False))
+    rt.check_isolated(rt.isolated(own, name="c", data="/copy", wal=None, run="r1", force=False))
 
 
 def test_a_second_static_etcd_is_left_out():

@@ -115,7 +115,9 @@ def restore_and_undo(cluster, run, restored, old_revision, events=None):
     run_dir = RunDir(run, f"{TOP}/runs/{run}", None, original=True, kept=backups)
     first, second = cluster.survey().nodes
     unreadable = replace(run_dir, kept=(replace(backups[0], revision=None),))
-    seen = replace(cluster.survey(), nodes=(replace(first, keeps=(run_dir,)), replace(second, keeps=(unreadable,))))
+    seen = replace(
+        cluster.survey(), nodes=(replace(first, run_dirs=(run_dir,)), replace(second, run_dirs=(unreadable,)))
+    )
     for _ in range(2):  # an undo can be repeated
         release_marks_of_undone_restore(seen, cluster, events or Quiet(), run)
 
@@ -240,7 +242,7 @@ def test_a_host_that_cannot_be_used_is_left_out_of_marking_and_keeping(cluster):
     """Its login works, so a restore still marks its files. Only a host that takes part has a directory of the run."""
     run_dir = RunDir("r1", "/k/r1", None, proof=Proof(1, 1, -1, 1, cluster.cluster_id, "3.5.16", bump=10**9))
     first, second = cluster.survey().nodes
-    broken = replace(first, keeps=(run_dir,), cli_version=None, data=None)
+    broken = replace(first, run_dirs=(run_dir,), cli_version=None, data=None)
     seen, transport, events = replace(cluster.survey(), nodes=(broken, second)), mock.Mock(), mock.Mock()
     assert not broken.is_accessible
     release_marks_of_undone_restore(seen, transport, events, "r1")

@@ -357,4 +357,4 @@ def test_check_warns_of_rkes_container_only_if_a_run_left_it_stopped(
 def test_the_status_names_the_run_for_which_the_script_pauses_retention(parts, version, is_paused):
     run_dir = RunDir("r1", "/k", RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "restore"), **parts)
     status = SimpleNamespace(version=version)
-    assert find_run_pausing_retention(surveys.node(1, keeps=(run_dir,)), status) == ("r1" if is_paused else "")
+    assert find_run_pausing_retention(surveys.node(1, run_dirs=(run_dir,)), status) == ("r1" if is_paused else "")

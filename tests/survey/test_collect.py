@@ -223,8 +223,10 @@ def test_after_a_restore_the_installed_data_is_read_on_the_source_host_too() -> 
     """Else the undo counts what its original had beyond the snapshot as written since the restore."""
 
     def moved(name: str, kind: str) -> bool:
-        pin = RunManifest("r1", "prod", "etcd1", "2026-12-18", kind)
-        return should_read_from_backup(node(int(name[-1]), log(1, [(1, 3)])), RunDir("r1", "/d/r1", pin, original=True))
+        manifest = RunManifest("r1", "prod", "etcd1", "2026-12-18", kind)
+        return should_read_from_backup(
+            node(int(name[-1]), log(1, [(1, 3)])), RunDir("r1", "/d/r1", manifest, original=True)
+        )
 
     assert [moved("etcd1", RESTORE), moved("etcd2", RESTORE)] == [False, False]
     assert [moved("etcd1", RESET), moved("etcd2", RESET)] == [True, False], "a reset's copy is proven first"

@@ -54,8 +54,10 @@ class Fleet:
     def look(self, *more: NodeFacts, cluster: int = CLUSTER, transport: LocalShell | None = None) -> Survey:
         said = replace(status(1, healthy=True, leader=1, commit=99), revision=11, cluster_id=cluster)
         serves = served_from(self.serving.parent, node(1, None, status=said, members=members(1, 2, 3)))
-        keeps = (RunDir(RUN, str(self.keep), None, original=True),)
-        return probe_run_backups(survey(serves, *more, node(2, None, keeps=keeps)), transport or LocalShell(), RUN)  # type: ignore[arg-type]
+        run_dirs = (RunDir(RUN, str(self.keep), None, original=True),)
+        return probe_run_backups(
+            survey(serves, *more, node(2, None, run_dirs=run_dirs)), transport or LocalShell(), RUN
+        )  # type: ignore[arg-type]
 
     def differs(self, **more: object) -> int | None:
         [data] = self.data(self.look(**more))  # type: ignore[arg-type]
@@ -115,7 +117,7 @@ def test_only_the_keys_since_the_shared_write_are_read_and_once_for_all_hosts(fl
         return [(key, StoredKey(writes[10], 1, 10)) for key in keys if key == b"k10"]
 
     monkeypatch.setattr(RunningMember, "read_keys", stored)
-    found = fleet.look(node(3, None, keeps=(RunDir(RUN, str(fleet.keep), None, original=True),)))
+    found = fleet.look(node(3, None, run_dirs=(RunDir(RUN, str(fleet.keep), None, original=True),)))
     assert [data.unmatched for host in ("etcd2", "etcd3") for data in found.node(host).run_dir(RUN).kept] == [1, 1]
     assert asked == [b"k11", b"k10"]
 

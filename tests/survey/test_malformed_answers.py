@@ -57,8 +57,8 @@ def test_snapshot_list_status_and_verify_tolerate_a_malformed_node(seed: int) ->
     assert [row.node for row in rows] == ["etcd1", "etcd2", "etcd3"]
     assert not rows[0].problem
     assert not rows[2].problem
-    seen, judgement = verify_cluster(FLEET, fleet_with(odd(f"verify {seed}")))
-    assert not judgement.ok
+    seen, verification = verify_cluster(FLEET, fleet_with(odd(f"verify {seed}")))
+    assert not verification.ok
     assert fine(seen.nodes[0])
 
 

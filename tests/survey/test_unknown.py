@@ -239,7 +239,7 @@ def test_runs_are_recorded_away_from_an_absent_disk():
     found = probes.parse_data_listing("/data/etcd", f"{listing}{absent}keep={spare}/r1\n").data
     assert (found.backup_root, found.unwritable) == (spare, "")
     mounted = probes.parse_data_listing("/data/etcd", f"{listing}keep={spare}/r1\n")
-    assert (mounted.data.backup_root, [each.run for each in mounted.keeps]) == ("/data/etcd.fleetrecover", ["r1"])
+    assert (mounted.data.backup_root, [each.run for each in mounted.run_dirs]) == ("/data/etcd.fleetrecover", ["r1"])
 
 
 def with_unmounted(survey, *names):

@@ -66,9 +66,9 @@ def test_members_lacking_a_revision_fail_the_content_check() -> None:
     less = {"n1": 41, "n2": 1, "n3": 1}
     found = hashes(less, Etcds(less))
     assert (found.revision, found.behind) == (41, ("n2", "n3"))
-    judgement = run_verification_checks(seen(less), found, expect_all_hosts_as_members(seen(less)))
-    [check] = [each for each in judgement.checks if each.name == "same content"]
-    assert (check.ok, judgement.hash_equal, judgement.ok) == (False, False, False)
+    verification = run_verification_checks(seen(less), found, expect_all_hosts_as_members(seen(less)))
+    [check] = [each for each in verification.checks if each.name == "same content"]
+    assert (check.ok, verification.hash_equal, verification.ok) == (False, False, False)
     assert "n2, n3 lack revision 41, which n1 has" in check.detail
 
 

@@ -80,7 +80,7 @@ def test_voters_of_a_newly_bootstrapped_cluster_need_not_be_accounted_for() -> N
         node(1, log(1, [(2, 20)]), containers=(container("exited"),)), node(2, empty, containers=(container("exited"),))
     )
     known = members_of_configuration(there, configuration((1, 2, 3)))
-    assert [seat.id for seat in accounting.members_to_account_for(there, RecoverOptions(), known)] == [1, 2, 3]
+    assert [member.id for member in accounting.members_to_account_for(there, RecoverOptions(), known)] == [1, 2, 3]
 
 
 def test_a_voter_counts_as_running_only_with_a_running_etcd_and_its_own_wal() -> None:

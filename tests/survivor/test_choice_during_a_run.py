@@ -34,20 +34,20 @@ def beside(*nodes: NodeFacts) -> tuple[bool, tuple[str, ...]]:
 
 def test_a_wal_from_a_repairs_backup_is_only_best_available() -> None:
     by_quorum = "writes since run r1 backed up etcd1's data: the cluster had quorum without etcd1"
-    assert beside(without_data(keeps=(reset_run_dir("r1", "repair", original=True),))) == (False, (by_quorum,))
+    assert beside(without_data(run_dirs=(reset_run_dir("r1", "repair", original=True),))) == (False, (by_quorum,))
     for other in (reset_run_dir("r1", "repair"), reset_run_dir("r1", "reset", original=True)):
-        assert beside(without_data(keeps=(other,))) == (True, ())
+        assert beside(without_data(run_dirs=(other,))) == (True, ())
     assert beside(without_data()) == (True, ())
-    assert beside(node(1, log(1, [(2, 20)]), keeps=(reset_run_dir("r1", "repair", original=True),))) == (True, ())
+    assert beside(node(1, log(1, [(2, 20)]), run_dirs=(reset_run_dir("r1", "repair", original=True),))) == (True, ())
 
 
 @pytest.mark.parametrize("going_on", [(), (reset_run_dir("r2"),)], ids=["before the next run", "within it"])
 def test_writes_since_a_reset_may_be_missing_until_its_undo_reaches_the_survivor(going_on: Any) -> None:
     undone = reset_run_dir("r1", survivor="etcd3", undone=True)
-    first = node(1, log(1, [(2, 20)]), keeps=(undone, *going_on))
+    first = node(1, log(1, [(2, 20)]), run_dirs=(undone, *going_on))
     since = "writes since run r1 recovered from etcd3: they are not in etcd1's WAL"
     assert beside(first, node(3, reachable=False)) == (False, (since,))
-    assert beside(first, node(3, keeps=(undone,))) == (True, ())
+    assert beside(first, node(3, run_dirs=(undone,))) == (True, ())
 
 
 @pytest.mark.parametrize(
@@ -66,9 +66,9 @@ def test_writes_since_a_reset_may_be_missing_until_its_undo_reaches_the_survivor
 def test_a_member_joined_after_a_reset_if_that_run_or_a_later_repair_replaced_its_data(
     kept: Any, came_in: bool
 ) -> None:
-    there = node(2, log(2, [(2, 20)]), keeps=(kept,))
+    there = node(2, log(2, [(2, 20)]), run_dirs=(kept,))
     assert evidence._joined_after_reset(there, "r2", "etcd1") is came_in
-    assert not evidence._joined_after_reset(node(2, None, keeps=(kept,)), "r2", "etcd1")
+    assert not evidence._joined_after_reset(node(2, None, run_dirs=(kept,)), "r2", "etcd1")
 
 
 def test_a_disqualified_wal_is_reported_with_the_severity_and_advice_for_its_reason() -> None:
@@ -100,12 +100,12 @@ def test_a_reset_may_have_served_writes_unless_it_was_undone_on_every_host() -> 
 
     by_third = reset_run_dir("r1", survivor="etcd3")
     undone = replace(by_third, undone=True)
-    assert before(node(1, keeps=(undone,)), node(3, keeps=(by_third,))) == [("r1", "etcd3")]
-    assert before(node(1, keeps=(undone,)), node(3, keeps=(reset_run_dir("r1", "repair", "etcd3"),))) == [
+    assert before(node(1, run_dirs=(undone,)), node(3, run_dirs=(by_third,))) == [("r1", "etcd3")]
+    assert before(node(1, run_dirs=(undone,)), node(3, run_dirs=(reset_run_dir("r1", "repair", "etcd3"),))) == [
         ("r1", "etcd3")
     ]
-    assert before(node(1, keeps=(by_third,)), node(3, keeps=(undone,))) == [("r1", "etcd3")], "not undone on all"
-    assert before(node(1, keeps=(reset_run_dir("r1", finished=True), reset_run_dir("r2")))) == [("r1", "etcd1")]
+    assert before(node(1, run_dirs=(by_third,)), node(3, run_dirs=(undone,))) == [("r1", "etcd3")], "not undone on all"
+    assert before(node(1, run_dirs=(reset_run_dir("r1", finished=True), reset_run_dir("r2")))) == [("r1", "etcd1")]
 
 
 @pytest.mark.parametrize(
@@ -125,5 +125,5 @@ def test_a_reset_may_have_served_writes_unless_it_was_undone_on_every_host() -> 
 )
 def test_no_write_since_a_reset_is_missing_from_a_wal_that_has_followed_its_survivor(own, theirs, is_claimed) -> None:
     reset = reset_run_dir("r1", survivor="etcd3", finished=True)
-    __, may_miss = beside(node(1, own), node(3, theirs, keeps=(reset,)))
+    __, may_miss = beside(node(1, own), node(3, theirs, run_dirs=(reset,)))
     assert bool(may_miss) is is_claimed

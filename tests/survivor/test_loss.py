@@ -44,8 +44,8 @@ def gone(number: int) -> NodeFacts:
 def told(survivor: NodeFacts, *missing: NodeFacts, voters: int = 3, proof: ProofKind = ProofKind.BEST) -> list[str]:
     names = tuple(each.name for each in missing)
     choice = Choice("etcd1", "", proof, 2, 1, voters, names, ("etcd1",))
-    seats = [ClusterMember(number, name, (), False, name) for number, name in enumerate(names, 2)]
-    return list(possible_loss_sentences(choice, survey(survivor, *missing), seats))
+    members = [ClusterMember(number, name, (), False, name) for number, name in enumerate(names, 2)]
+    return list(possible_loss_sentences(choice, survey(survivor, *missing), members))
 
 
 def test_no_loss_is_reported_with_a_complete_proof_or_without_missing_members() -> None:
@@ -205,5 +205,5 @@ def test_a_run_that_has_moved_data_keeps_its_recorded_loss_window(
     recorded: dict[str, Any], window: LossWindow | None
 ) -> None:
     manifest = RunManifest("r1", "prod", "etcd1", "", "reset", **recorded)
-    seen = survey(chief(*RESTARTED, keeps=(RunDir("r1", "/r1", manifest, original=True),)))
+    seen = survey(chief(*RESTARTED, run_dirs=(RunDir("r1", "/r1", manifest, original=True),)))
     assert find_loss_window(None, seen, ()) == window

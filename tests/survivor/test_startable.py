@@ -72,8 +72,8 @@ def test_a_host_with_another_members_data_is_not_started() -> None:
     swapped = [stopped(1, log(1, [(2, 20)])), stopped(2, log(3, [(2, 20)])), stopped(3, log(2, [(2, 20)]))]
     looked = survey(*swapped)
     known = tuple(
-        replace(seat, host=f"etcd{seat.id}")
-        for seat in members_of_configuration(looked, log(1, [(2, 20)]).configuration_at_end)
+        replace(member, host=f"etcd{member.id}")
+        for member in members_of_configuration(looked, log(1, [(2, 20)]).configuration_at_end)
     )
     assert find_startable_hosts(looked, RecoverOptions(), known) == ("etcd1",)
 
@@ -133,7 +133,7 @@ def test_a_member_whose_own_wal_has_an_incompatible_membership_is_not_started() 
     """It could serve its own history regardless of the leader that the others elect."""
     others = [stopped(n, log(n, [(2, 22)])) for n in (2, 3)]
     known = members_of_configuration(survey(*others), log(2, [(2, 22)]).configuration_at_end)
-    known = tuple(replace(seat, host=f"etcd{seat.id}") for seat in known)
+    known = tuple(replace(member, host=f"etcd{member.id}") for member in known)
     alone = stopped(1, holding((1,), (1,)))
     stranger = stopped(1, holding((2, 3), (1, 2, 3)))
     assert find_startable_hosts(survey(stranger, *others), RecoverOptions(), known) == ("etcd2", "etcd3")

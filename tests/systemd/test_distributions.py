@@ -59,7 +59,7 @@ def test_a_servers_etcd_settings_come_from_its_generated_config() -> None:
     words = one.spec.argv
     assert "--experimental-watch-progress-notify-interval=5000000000ns" in words, "a flag's duration has a unit"
     assert "--heartbeat-interval=500" in words and "--socket-reuse-port=true" in words
-    copy = Systemd().quarantined(one.spec, name="copy", data="/keep/booted", wal=None, run="r1", force=False)
+    copy = Systemd().isolated(one.spec, name="copy", data="/keep/booted", wal=None, run="r1", force=False)
     assert EtcdConfig.from_spec(copy).data_dir == "/keep/booted"
 
 

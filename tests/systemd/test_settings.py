@@ -180,7 +180,7 @@ def test_the_services_user_can_access_the_isolated_copy(tmp_path, user, while_it
     for each in directories:
         each.mkdir(mode=0o700)
     rt, [one] = Systemd(), found(part(*DEBIAN, f"User={user}"))
-    copy = rt.quarantined(one.spec, name="copy", data=f"{directories[2]}/booted", wal=None, run="r1")
+    copy = rt.isolated(one.spec, name="copy", data=f"{directories[2]}/booted", wal=None, run="r1")
     tools = program(tmp_path / "bin", "systemctl", '[ "$3" != MainPID ] || echo MainPID=1')
     for action, mode in ((rt.launch(copy, "copy"), while_it_runs), (rt.remove("copy", "r1"), 0o700)):
         script = action.command.script.replace(services.RECORDS, f"{tmp_path}/records")

@@ -98,7 +98,7 @@ def _diagnosis(found: Diagnosis) -> Iterator[str]:
 
 def _plan(plan: Plan) -> Iterator[str]:
     for stage in (*plan.stages, *([plan.closing] if plan.closing else [])):
-        of = [(type(step).__name__, step.node) for step in stage.steps]
+        of = [(step.code, step.node) for step in stage.steps]
         steps = [f"{name} {' '.join(node for _, node in some)}" for name, some in groupby(of, key=lambda each: each[0])]
         yield f"  {stage.name}: {', '.join(steps)}"
     if plan.left_out:

@@ -198,8 +198,8 @@ def kept_of(survey: Survey, transport: World, run: str) -> Survey:
             for part, disk in parts.items()
             if part not in copies
         )
-        keeps = tuple(replace(keep, kept=found) if keep.run == run else keep for keep in node.run_dirs)
-        return replace(node, keeps=keeps)
+        run_dirs = tuple(replace(keep, kept=found) if keep.run == run else keep for keep in node.run_dirs)
+        return replace(node, run_dirs=run_dirs)
 
     return replace(survey, nodes=tuple(one(node) if node.is_accessible else node for node in survey.nodes))
 

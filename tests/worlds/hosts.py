@@ -32,7 +32,7 @@ from tests.fakes.nodes import DATA, address, make_container
 from tests.worlds.disks import Disk, member_name
 
 _KEEP_FIELDS = frozenset(each.name for each in fields(RunDir))
-KEEP_ROOT = DATA + ".fleetrecover"
+BACKUP_ROOT = DATA + ".fleetrecover"
 FREE = 10**10
 
 
@@ -82,7 +82,7 @@ class Process:
 class Kept:
     """One run's directory. `parts` are data directories by the name of the part."""
 
-    pin: RunManifest | None = None
+    manifest: RunManifest | None = None
     recorded: bool = False
     policies: dict[str, str] = field(default_factory=dict)
     names: dict[str, str] = field(default_factory=dict)
@@ -113,8 +113,8 @@ class Kept:
         }
         return RunDir(
             run=run,
-            path=RunPaths(KEEP_ROOT, run).root,
-            pin=self.pin,
+            path=RunPaths(BACKUP_ROOT, run).root,
+            manifest=self.manifest,
             containers=self.recorded,
             original="original" in parts,
             partial="partial" in parts,
@@ -221,11 +221,11 @@ class Host:
         """The disk that a survey reads: what an open run has moved aside where it has, else what lies in place."""
         for run in sorted(self.kept, reverse=True):
             kept = self.kept[run]
-            if kept.pin is None or "original" not in kept.parts or kept.finished or kept.undone:
+            if kept.manifest is None or "original" not in kept.parts or kept.finished or kept.undone:
                 continue
             busy = any(part in kept.parts for part in ("partial", "work", "booted", "reset"))
             adopted = self.disk is not None and kept.proof is not None and not busy
-            is_survivor = kept.pin.is_on_survivor(self.name) and kept.pin.kind != RESTORE
+            is_survivor = kept.manifest.is_on_survivor(self.name) and kept.manifest.kind != RESTORE
             if (is_survivor and not adopted) or (not is_survivor and self.disk is None):
                 return kept.parts["original"]
         return self.disk
@@ -234,9 +234,9 @@ class Host:
         """Everything that a survey would know of it; `live` is the member list that its etcd gives."""
         if not self.reachable:
             return NodeFacts(host_address(self.number), reachable=False, problem=_PROBLEMS[self.trouble](self.name))
-        keeps = tuple(self.kept[run].facts(run) for run in sorted(self.kept))
+        run_dirs = tuple(self.kept[run].facts(run) for run in sorted(self.kept))
         engine = self.trouble != "engine"
-        containers = mark_permanent_containers(self.containers, keeps) if engine else ()
+        containers = mark_permanent_containers(self.containers, run_dirs) if engine else ()
         status, problem = self._status(version) if engine else (None, None)
         disk = self.evidence() if logs else None
         has = self.disk is not None
@@ -250,8 +250,8 @@ class Host:
             cli_problem=None if engine else Problem("command", f"{self.name}: Cannot connect to the Docker daemon"),
             containers=containers,
             images=frozenset(text for c in containers for text in (c.image, c.image_id)),
-            data=DataDir(DATA, DATA, True, has, KEEP_ROOT, size=10**6 if has else 0, free=FREE),
-            keeps=keeps,
+            data=DataDir(DATA, DATA, True, has, BACKUP_ROOT, size=10**6 if has else 0, free=FREE),
+            run_dirs=run_dirs,
             starters=(self.unit.facts(),) if self.unit else (),
             log=_logged_by(version, disk) if disk is not None and disk.sound else None,
             log_problem=_log_problem(disk) if logs else None,

@@ -176,9 +176,9 @@ def leave_joiner(host: Host, own: object) -> None:
     joiner = replace(
         container, id=f"joiner{host.number}", labels=labels, restart_policy="no", created="2026-01-01T00:00:01Z"
     )
-    pin = RunManifest(OLD_RUN, "world", "", "2025-12-31T00:00:00Z", "repair")
+    manifest = RunManifest(OLD_RUN, "world", "", "2025-12-31T00:00:00Z", "repair")
     names, policies = {container.id: "etcd"}, {container.id: "always"}
-    host.kept[OLD_RUN] = Kept(pin, True, policies, names, frozenset({container.id}), host.disk is None)
+    host.kept[OLD_RUN] = Kept(manifest, True, policies, names, frozenset({container.id}), host.disk is None)
     host.containers = [aside, joiner]
 
 

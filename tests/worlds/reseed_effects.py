@@ -83,10 +83,10 @@ def boot(world: World, host: Host, step: s.BootSeed) -> Iterator[Effect]:
         parts["booted"] = replace(
             disk, entries=entries, term=disk.term + 1, vote=disk.member, commit=size, applied=size
         )
-        labels = {RUN_LABEL: run, ROLE_LABEL: Role.QUARANTINE.value}
+        labels = {RUN_LABEL: run, ROLE_LABEL: Role.ISOLATED.value}
         host.containers.append(replace(_container_like(world, host, name, step.container, labels), network="none"))
 
-    yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+    yield partial(_drop_ours, world, host, run, Role.ISOLATED)
     yield start
 
 
@@ -109,7 +109,7 @@ def bump_seed(world: World, host: Host, step: s.BumpSeed) -> Iterator[Effect]:
         if parts["booted"].roster().voters == {step.seed.node_id}:
             raise CommandFailed(host.name, "the copy has quorum", exit_code=0)
 
-    yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+    yield partial(_drop_ours, world, host, run, Role.ISOLATED)
     yield copy
     yield partial(bump_booted, host, run, step.bump)
     yield partial(_rename, host, run, "booted", "bumped")
@@ -142,11 +142,11 @@ def prove(world: World, host: Host, step: s.ProveSeed) -> Iterator[Effect]:
 
     yield partial(host.change, f"quarantine-{run}", state="exited")
     yield tell
-    yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+    yield partial(_drop_ours, world, host, run, Role.ISOLATED)
     yield end
 
 
-def adopt(host: Host, step: s.AdoptSeed) -> None:
+def adopt(host: Host, step: s.InstallSeed) -> None:
     """Put the new data in place, if it is the member's."""
     parts = host.kept[step.paths.run].parts
     made = parts.get("work")

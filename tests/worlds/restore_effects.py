@@ -76,7 +76,7 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
     record = kept(host, run)
 
     def boot_trial() -> None:
-        labels = {RUN_LABEL: run, ROLE_LABEL: Role.QUARANTINE.value}
+        labels = {RUN_LABEL: run, ROLE_LABEL: Role.ISOLATED.value}
         made = _container_like(world, host, f"trial-{run}", step.container, labels)
         host.containers.append(replace(made, network="none"))
 
@@ -90,12 +90,12 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case s.SendSnapshot():
             yield lambda: setattr(record, "files", record.files | {"snapshot.db"})
         case s.TrialBoot():
-            yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+            yield partial(_drop_ours, world, host, run, Role.ISOLATED)
             yield boot_trial
-            yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+            yield partial(_drop_ours, world, host, run, Role.ISOLATED)
         case s.RestoreData():
             yield lambda: setattr(record, "restored", record.restored or _restored(world.snapshot, step))
-        case s.AdoptRestored():
+        case s.InstallRestored():
             yield install
             yield lambda: setattr(record, "files", record.files | {"adopted"})
 
@@ -111,13 +111,13 @@ def _restored(snapshot: Disk, step: s.RestoreData) -> Disk:
     return replace(disk, first=len(disk.entries) + 1)
 
 
-def stop_api_server(host: Host, step: s.StopNeighbours) -> None:
+def stop_api_server(host: Host, step: s.StopDependents) -> None:
     if API_SERVER in step.names and host.has_api_server:
         host.kept[step.paths.run].stopped = (API_SERVER,)
         host.has_api_server = False
 
 
-def start_api_server(host: Host, step: s.StartNeighbours | s.StartStopped) -> None:
+def start_api_server(host: Host, step: s.StartDependents | s.StartStopped) -> None:
     record = host.kept.get(step.paths.run)
     host.has_api_server |= record is not None and API_SERVER in step.names and API_SERVER in record.stopped
 

@@ -117,12 +117,12 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
     run = step.paths.run
     match step:
         case s.OpenRun():
-            yield partial(_pin, host, step)
+            yield partial(_manifest, host, step)
             yield partial(_record, host, step)
         case s.Fence():
             for target in step.targets:
                 yield partial(_fence, world, host, target.id, target.keep_as)
-        case s.KeepData():
+        case s.BackUpData():
             yield partial(_move_aside, host, run, step.part)
         case s.CopyData():
             yield partial(_copy, world, host, run)
@@ -138,13 +138,13 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield from reseed_effects.bump_seed(world, host, step)
         case s.BumpBooted():
             yield partial(reseed_effects.bump_booted, host, run, step.bump)
-        case s.AdoptSeed():
-            yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+        case s.InstallSeed():
+            yield partial(_drop_ours, world, host, run, Role.ISOLATED)
             yield partial(reseed_effects.adopt, host, step)
-        case s.Quarantine():
+        case s.ResetInIsolation():
             yield from _quarantine(world, host, step)
-        case s.Adopt():
-            yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+        case s.InstallCopy():
+            yield partial(_drop_ours, world, host, run, Role.ISOLATED)
             yield partial(_adopt, host, run)
         case s.StartOriginal():
             if step.replaces:
@@ -206,11 +206,11 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield partial(_remove_kept, host, step)
         case s.RemoveRun():
             yield partial(_forget, host, run)
-        case s.NoteRestore() | s.SendSnapshot() | s.TrialBoot() | s.RestoreData() | s.AdoptRestored():
+        case s.NoteRestore() | s.SendSnapshot() | s.TrialBoot() | s.RestoreData() | s.InstallRestored():
             yield from restore_effects.effects(world, host, step)
-        case s.StopNeighbours():
+        case s.StopDependents():
             yield partial(restore_effects.stop_api_server, host, step)
-        case s.StartNeighbours() | s.StartStopped():
+        case s.StartDependents() | s.StartStopped():
             yield partial(restore_effects.start_api_server, host, step)
         case s.BeginStop() | s.EnsureImage() | s.CheckFiles() | s.ProbeReflink():
             yield _nothing
@@ -221,7 +221,7 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
 def other_effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
     """Steps that not every version of the product has, by their names."""
     about: Any = step
-    match type(step).__name__:
+    match step.code:
         case "UpdateMember":
             yield partial(_update_member, world, about)
         case "RemoveLeftover":
@@ -262,12 +262,12 @@ def _failed(host: Host, why: str) -> CommandFailed:
     return CommandFailed(host.name, why, exit_code=1)
 
 
-def _pin(host: Host, step: s.OpenRun) -> None:
+def _manifest(host: Host, step: s.OpenRun) -> None:
     record = kept(host, step.paths.run)
     if record.undone:  # it begins anew: what was before it is what is now
         record.recorded = record.no_data = record.finished = record.undoing = record.undone = False
         record.proof = None
-    record.pin = replace(step.pin, host=step.node)
+    record.manifest = replace(step.manifest, host=step.node)
 
 
 def _record(host: Host, step: s.OpenRun) -> None:
@@ -339,7 +339,7 @@ def _move_aside(host: Host, run: str, part: str) -> None:
 
 
 def _copy(world: World, host: Host, run: str) -> None:
-    _drop_ours(world, host, run, Role.QUARANTINE)
+    _drop_ours(world, host, run, Role.ISOLATED)
     parts = kept(host, run).parts
     for name in ("partial", "work", "booted"):
         parts.pop(name, None)
@@ -363,9 +363,9 @@ def _raise(host: Host, step: s.RaiseCommit) -> None:
     parts["work"] = disk
 
 
-def _quarantine(world: World, host: Host, step: s.Quarantine) -> Iterator[Effect]:
+def _quarantine(world: World, host: Host, step: s.ResetInIsolation) -> Iterator[Effect]:
     run = step.paths.run
-    yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+    yield partial(_drop_ours, world, host, run, Role.ISOLATED)
     yield partial(_rename, host, run, "work", "booted")
     yield partial(_boot_quarantine, world, host, step)
     if step.bump:
@@ -373,7 +373,7 @@ def _quarantine(world: World, host: Host, step: s.Quarantine) -> Iterator[Effect
     yield partial(host.change, f"quarantine-{run}", state="exited")
     yield partial(_prove, world, host, step)
     yield partial(_rename, host, run, "booted", "reset")
-    yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
+    yield partial(_drop_ours, world, host, run, Role.ISOLATED)
 
 
 def _rename(host: Host, run: str, old: str, new: str) -> None:
@@ -387,7 +387,7 @@ def _rename(host: Host, run: str, old: str, new: str) -> None:
     parts[new] = parts.pop(old)
 
 
-def _boot_quarantine(world: World, host: Host, step: s.Quarantine) -> None:
+def _boot_quarantine(world: World, host: Host, step: s.ResetInIsolation) -> None:
     parts = kept(host, step.paths.run).parts
     disk = reset(parts["booted"])
     if disk is None:
@@ -395,7 +395,7 @@ def _boot_quarantine(world: World, host: Host, step: s.Quarantine) -> None:
     if disk.member != step.member_id or disk.revision < step.min_revision:
         raise _failed(host, f"after the reset: member {disk.member:x}, revision {disk.revision}")
     parts["booted"] = disk
-    labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.QUARANTINE.value}
+    labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.ISOLATED.value}
     made = _container_like(world, host, f"quarantine-{step.paths.run}", step.container, labels)
     host.containers.append(replace(made, network="none", forced=True))
 
@@ -411,7 +411,7 @@ def _container_like(world: World, host: Host, cid: str, name: str, labels: Mappi
     return replace(model, id=cid, name=name, labels=dict(labels), state="running", restart_policy="no", created=made)
 
 
-def _prove(world: World, host: Host, step: s.Quarantine) -> None:
+def _prove(world: World, host: Host, step: s.ResetInIsolation) -> None:
     record = kept(host, step.paths.run)
     disk = record.parts["booted"]
     told = Proof(disk.revision, hash(disk.writes) & 0xFFFFFFFF, -1, disk.member, disk.cluster, world.version)

@@ -507,7 +507,9 @@ def test_the_undo_of_a_recovery_says_what_to_restart_if_a_returned_member_gives_
 
 def has_raised(world: World) -> bool:
     """Return whether a recovery of an undo is in effect."""
-    return any(each.pin.undoes and not each.undone for host in world.hosts for each in host.kept.values() if each.pin)
+    return any(
+        each.manifest.undoes and not each.undone for host in world.hosts for each in host.kept.values() if each.manifest
+    )
 
 
 def assert_undone_without_raise(world: World, run: str = LAST) -> Answer:

@@ -208,7 +208,7 @@ def test_the_survivors_container_was_removed():
 def test_the_named_survivor_loses_power_during_the_run():
     o = Outage(20265484)
     answer = o.recover("n3", survivor="n1", fault=fault("power", "n1", when=lambda world: world.host("n2").kept))
-    assert answer.code == 21 and open_run(o[2]).pin.survivor == "n1" and o[1].trouble == "off"
+    assert answer.code == 21 and open_run(o[2]).manifest.survivor == "n1" and o[1].trouble == "off"
     o.ends_as()
 
 
@@ -235,7 +235,7 @@ def test_a_host_outside_the_reseeded_cluster_returns_with_the_only_data():
 def test_the_survivor_is_destroyed_while_another_host_is_declared_dead():
     o = Outage(21000777)
     o.recover("n1", fault=fault("burn", "n2", when=has_part("original", "n2", "n3")))
-    assert open_run(o[3]).pin.survivor == "n2" and o[2].gone and open_run(o[3]).pin.dead == ("n1",)
+    assert open_run(o[3]).manifest.survivor == "n2" and o[2].gone and open_run(o[3]).manifest.dead == ("n1",)
     o.ends_as()
 
 
@@ -244,7 +244,7 @@ def test_the_survivor_is_destroyed_during_a_reseed_and_another_host_has_no_conta
     assert not o[3].containers
     o.bring_back("n1")
     o.recover(fault=fault("burn", "n2", when=has_part("work", "n1")))
-    assert (open_run(o[1]).pin.survivor, open_run(o[1]).pin.method) == ("n2", RESEED) and o[2].gone
+    assert (open_run(o[1]).manifest.survivor, open_run(o[1]).manifest.method) == ("n2", RESEED) and o[2].gone
     o.ends_as()
 
 
@@ -254,7 +254,7 @@ def test_one_side_of_a_split_is_discarded_and_the_other_sides_host_is_destroyed(
     o.bring_back("n1")
     o.by_hand(DISCARD, "n2", "n3")
     o.recover(fault=fault("burn", "n1", when=has_part("work", "n2", "n3")))
-    assert o[2].given_up and o[3].given_up and open_run(o[2]).pin.survivor == "n1" and o[1].gone
+    assert o[2].given_up and o[3].given_up and open_run(o[2]).manifest.survivor == "n1" and o[1].gone
     o.ends_as()
 
 
@@ -263,9 +263,9 @@ def test_a_reseeds_survivor_is_destroyed_and_a_host_is_available_alone_without_t
     o.bring_back("n1")
     o.recover("n3", "n4", "n5", fault=fault("burn", "n1", when=has_part("work", "n2")))
     run = open_run(o[2])
-    o.by_hand(f"mv /var/lib/etcd.fleetrecover/{run.pin.run}/work/member /var/lib/etcd/member", "n2")
+    o.by_hand(f"mv /var/lib/etcd.fleetrecover/{run.manifest.run}/work/member /var/lib/etcd/member", "n2")
     o.bring_back("n4", "n5")
-    assert (run.pin.survivor, run.pin.method) == ("n1", RESEED) and o[1].gone and is_alone(o[5])
+    assert (run.manifest.survivor, run.manifest.method) == ("n1", RESEED) and o[1].gone and is_alone(o[5])
     backup = run.parts["original"].entries
     assert common(backup, o[5].disk.entries) < len(backup)
     o.ends_as()
@@ -300,14 +300,14 @@ def test_a_repair_is_interrupted_between_the_backup_and_the_new_data():
     o = Outage(30002764)
     o.bring_back("n2")
     o.recover(fault=fault("interrupt", when=has_part("original", "n1")))
-    assert open_run(o[1]).pin.kind == "repair" and o[1].disk is None
+    assert open_run(o[1]).manifest.kind == "repair" and o[1].disk is None
     o.ends_as()
 
 
 def test_a_survivor_without_data_is_named_after_an_interrupted_repair():
     o = Outage(21009133)
     o.recover("n2", "n3", fault=fault("interrupt", when=has_part("original", "n4")))
-    assert open_run(o[4]).pin.kind == "repair" and o[6].disk is None
+    assert open_run(o[4]).manifest.kind == "repair" and o[6].disk is None
     o.survivor = "n6"
     o.ends_as()
 

@@ -56,7 +56,10 @@ def test_an_isolated_copy_remains_after_the_members_regained_quorum_by_themselve
 
 def test_a_new_machine_bootstraps_under_the_name_of_a_reseeds_survivor():
     assert any(
-        (kept := open_run(one)) and (kept.pin.survivor, kept.pin.method) == ("n2", RESEED) and not two.kept and two.disk
+        (kept := open_run(one))
+        and (kept.manifest.survivor, kept.manifest.method) == ("n2", RESEED)
+        and not two.kept
+        and two.disk
         for world, _ in before("recover", outage_series.live(30555))
         for one, two in [world.hosts]
     )
@@ -88,7 +91,7 @@ def test_a_member_returns_after_two_resets_with_more_than_the_first_one_kept():
     resets = [
         kept.parts["original"]
         for _, kept in sorted((pair for host in world.hosts for pair in host.kept.items()), key=lambda pair: pair[0])
-        if kept.finished and not kept.undone and kept.pin.is_on_survivor("")
+        if kept.finished and not kept.undone and kept.manifest.is_on_survivor("")
     ]
     returned = world.hosts[3]
     assert len(resets) == 2 and returned.accessible and not returned.kept
@@ -97,7 +100,7 @@ def test_a_member_returns_after_two_resets_with_more_than_the_first_one_kept():
 
 def test_two_bastions_with_different_host_names_record_the_same_run():
     assert any(
-        len({kept.pin.naming for kept in records(world, answer.command.run)}) == 2
+        len({kept.manifest.naming for kept in records(world, answer.command.run)}) == 2
         for world, answer in before("undo", live_with_people(5000018))
     )
 
@@ -114,7 +117,9 @@ def test_a_container_is_recreated_after_an_open_run_recorded_it():
 def test_a_renamed_survivors_backup_is_found_beside_a_newly_bootstrapped_cluster():
     world, _ = before("recover", live_with_people(6001920))[-1]
     backup = open_run(world.hosts[1])
-    assert backup.pin.is_on_survivor("") and backup.pin.survivor not in [host.name for host in world.fleet.hosts]
+    assert backup.manifest.is_on_survivor("") and backup.manifest.survivor not in [
+        host.name for host in world.fleet.hosts
+    ]
     assert available(world) == {1, 2} and not backup.parts["original"].writes & world.hosts[1].disk.writes
 
 
@@ -131,18 +136,18 @@ def test_a_run_records_a_container_that_another_run_has_fenced():
 def test_an_undo_follows_a_planned_reset_that_moved_no_data_and_replaced_a_member():
     world, answer = before("undo", live_with_people(5021930))[-1]
     run = records(world, answer.command.run)
-    assert any(kept.pin.kind == "reset" for kept in run) and not any(kept.parts for kept in run)
+    assert any(kept.manifest.kind == "reset" for kept in run) and not any(kept.parts for kept in run)
     assert world.hosts[2].disk.member != world.hosts[2].kept[min(world.hosts[2].kept)].parts["withdrawn"].member
 
 
 def test_an_undo_of_a_repair_follows_two_reseeds_with_a_manual_restore_between_them():
     life = live_with_people(46102955)
     host = life.world.hosts[1]
-    first, second = (kept for _, kept in sorted(host.kept.items()) if kept.pin.survivor and not kept.undone)
+    first, second = (kept for _, kept in sorted(host.kept.items()) if kept.manifest.survivor and not kept.undone)
     [restored] = [n for n, line in enumerate(life.story) if "is restored by hand" in line]
     recovered = [n for n, line in enumerate(life.story) if line.startswith("$ recover") and "recovered" in line]
-    assert first.pin.method == second.pin.method == RESEED and recovered[0] < restored < recovered[-2]
-    repairs = {run for each in life.world.hosts for run, kept in each.kept.items() if kept.pin.kind == "repair"}
+    assert first.manifest.method == second.manifest.method == RESEED and recovered[0] < restored < recovered[-2]
+    repairs = {run for each in life.world.hosts for run, kept in each.kept.items() if kept.manifest.kind == "repair"}
     assert repairs & {answer.command.run for _, answer in before("undo", life)}
 
 
@@ -204,7 +209,7 @@ def test_an_open_runs_survivor_is_in_no_inventory_while_the_cluster_is_available
     manual_changes.NAMES.update({number: f"a{number}" for number in (1, 2, 3)})
     world.fleet = Fleet("world", tuple(map(manual_changes.called, (1, 2, 3))))
     manual_changes.remade(world, world.hosts[2])
-    assert open_run(world.hosts[1]).pin.survivor == "n1" and available(world)
+    assert open_run(world.hosts[1]).manifest.survivor == "n1" and available(world)
     life.close()
     assert (life.end, life.failures) == ("well", [])
 
@@ -243,7 +248,7 @@ def test_a_run_whose_survivor_was_destroyed_is_finished_once_a_quorum_is_availab
         manual_changes.remade(world, world.host(name))
     on(world, "n1", "n3")
     new_machine(world, "n4")
-    assert open_run(world.host("n2")).pin.survivor == "n4" and available(world)
+    assert open_run(world.host("n2")).manifest.survivor == "n4" and available(world)
     life.close()
     assert (life.end, life.failures) == ("well", [])
 

@@ -52,8 +52,8 @@ def codes(made: World) -> tuple[int, int, int]:
 
 
 def only_names(host: Host, run: str) -> bool:
-    pin = host.kept[run].pin
-    return pin is not None and pin.names_only
+    manifest = host.kept[run].manifest
+    return manifest is not None and manifest.names_only
 
 
 def names(made: World) -> list[list[tuple[str, str, str]]]:

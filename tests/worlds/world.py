@@ -98,7 +98,7 @@ class World(Etcds):
                 tuple(
                     (
                         run,
-                        k.pin,
+                        k.manifest,
                         k.recorded,
                         k.finished,
                         k.undone,

@@ -153,7 +153,7 @@ def data_user_finding(survey: Survey, node: NodeFacts, user: DataUser) -> Findin
     if user.is_container:
         finding_type = _POD_USES_DATA if user.name.startswith("k8s_") else _CONTAINER_USES_DATA
         name = user.id if "," in user.name else user.name  # a container that another links to has several names
-        stop = manual.stop_instance_command(runtime_of(survey.fleet, node.host).hand, name)
+        stop = manual.stop_instance_command(runtime_of(survey.fleet, node.host).manual_commands, name)
     else:
         finding_type, stop = _PROCESS_USES_DATA, manual.end_process(user.id)
     on_host = OnHost(survey.fleet, node.host, stop)

@@ -136,7 +136,9 @@ def taken_name_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a container that would keep the member from getting its name, which a run finds out only at the start."""
     name = node.taken_name
     if name and node.is_accessible and name == own_instance_name(survey, node):
-        rename = manual.rename_instances_command(runtime_of(survey.fleet, node.host).hand, (name, f"other-{name}"))
+        rename = manual.rename_instances_command(
+            runtime_of(survey.fleet, node.host).manual_commands, (name, f"other-{name}")
+        )
         yield _NAME_TAKEN.build_finding(node.name, name=name, rename=OnHost(survey.fleet, node.host, rename))
 
 
@@ -246,7 +248,7 @@ def _unsafe_container_finding(survey: Survey, node: NodeFacts, container: Contai
         and container is not find_renamed_instance(survey, node)
         and runtime_name_of(survey.fleet, node.host) != "systemd"
     ):
-        manual_commands = runtime_of(survey.fleet, node.host).hand
+        manual_commands = runtime_of(survey.fleet, node.host).manual_commands
         rename = OnHost(
             survey.fleet, node.host, manual.rename_instances_command(manual_commands, (container.name, name))
         )
@@ -286,7 +288,7 @@ _SECOND_UNIT_SERVES = SECOND_INSTANCE.with_wording(
 
 def _second_instance_finding(survey: Survey, node: NodeFacts, container: Container, name: str) -> Finding:
     """Return the finding for a second etcd container that runs, or would start, beside the node's own."""
-    manual_commands, other = runtime_of(survey.fleet, node.host).hand, container.name
+    manual_commands, other = runtime_of(survey.fleet, node.host).manual_commands, container.name
     runtime = runtime_name_of(survey.fleet, node.host)
     standing = container_with_proper_name(survey, node)
     shared = standing is not None and standing.data_path == container.data_path and container.is_running
@@ -584,7 +586,7 @@ def wrapper_script_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
         start = OnHost(
             survey.fleet,
             node.host,
-            manual.start_instance_command(runtime_of(survey.fleet, node.host).hand, container.name),
+            manual.start_instance_command(runtime_of(survey.fleet, node.host).manual_commands, container.name),
         )
         advice = render_advice("if the script is safe to run on the existing data: `{start}`", start=start)
     yield WRAPPER_SCRIPT.build_finding(
@@ -681,7 +683,7 @@ def auto_remove_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
             stop = OnHost(
                 survey.fleet,
                 node.host,
-                manual.stop_instance_command(runtime_of(survey.fleet, node.host).hand, container.name),
+                manual.stop_instance_command(runtime_of(survey.fleet, node.host).manual_commands, container.name),
             )
             # Only a reset would stop a healthy member, and there is no reset while a member is healthy.
             yield REMOVED_ON_STOP.build_finding(
@@ -750,7 +752,7 @@ def restart_policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
         return  # with a policy, Docker and the kubelet would both restart it
     # An open run has removed the policy on purpose, and a unit (as with a quadlet) needs none.
     if not any(True for _ in node.open_run_dirs()) and not is_recreated_by_blockable_unit(node, own):
-        manual_commands = runtime_of(survey.fleet, node.host).hand
+        manual_commands = runtime_of(survey.fleet, node.host).manual_commands
         command = OnHost(survey.fleet, node.host, manual.set_autostart(manual_commands, own.name, on=True))
         yield NO_RESTART_POLICY.build_finding(node.name, instance=describe_instance(survey, node, own), command=command)
 

@@ -633,7 +633,7 @@ def _describe_signs_of_life(survey: Survey, node: NodeFacts, options: RecoverOpt
             message=_problem_message(node, node.problem),
         )
     if node.cli_version is None and not node.is_answer_over_limit:
-        manual_commands = runtime_of(survey.fleet, node.host).hand
+        manual_commands = runtime_of(survey.fleet, node.host).manual_commands
         return _(
             "{node} responds to SSH, but its {engine} is not responding: {message}",
             node=node.name,

@@ -417,7 +417,7 @@ def _image_version_finding(
         image=own.image,
         found=format_version(found),
         written=format_version(written),
-        replacement=runtime_of(survey.fleet, node.host).hand.of_version(readers),
+        replacement=runtime_of(survey.fleet, node.host).manual_commands.of_version(readers),
     )
 
 
@@ -434,7 +434,7 @@ IMAGE_REJECTS_V2 = IMAGE_VERSION.with_wording(
 
 
 def _image_rejects_v2_finding(survey: Survey, node: NodeFacts, own: Container, found: tuple[int, ...]) -> Finding:
-    previous = runtime_of(survey.fleet, node.host).hand.of_version(format_version((found[0], found[1] - 1)))
+    previous = runtime_of(survey.fleet, node.host).manual_commands.of_version(format_version((found[0], found[1] - 1)))
     return IMAGE_REJECTS_V2.build_finding(node.name, image=own.image, found=format_version(found), replacement=previous)
 
 
@@ -461,7 +461,7 @@ JOINER_CAN_RESEED = JOINER_TOO_OLD.with_wording(
 def _old_joiner_finding(
     survey: Survey, name: str, version: tuple[int, ...], survivor: str, first: tuple[int, ...], written: tuple[int, ...]
 ) -> Finding:
-    both, newer = written <= version, runtime_of(survey.fleet, name).hand.of_version(format_version(first))
+    both, newer = written <= version, runtime_of(survey.fleet, name).manual_commands.of_version(format_version(first))
     downgrade = (
         _(", or {survivor} one of {version}, which reads its data", survivor=survivor, version=format_version(version))
         if both
@@ -517,7 +517,7 @@ def _downgrade_findings(survey: Survey) -> Iterator[Finding]:
     targets = {node.name: node.db.downgrade for node in survey.nodes if node.db is not None and node.db.downgrade}
     if targets:
         by = survey.node(next(iter(targets)))
-        line = manual.cancel_downgrade(runtime_of(survey.fleet, by.host).hand, own_container(survey, by))
+        line = manual.cancel_downgrade(runtime_of(survey.fleet, by.host).manual_commands, own_container(survey, by))
         cancel = format_ssh_line(survey.fleet, by.host, line)
         yield DOWNGRADE_ENABLED.build_finding(
             None, target=max(targets.values()), hosts=", ".join(targets), cancel=cancel

@@ -320,7 +320,7 @@ def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: 
         survivor=None,
         revision_before=revision,
         revision_after=revision,
-        judgement=None,
+        verification=None,
         seconds_to_writable=None,
         seconds_to_whole=None,
     )

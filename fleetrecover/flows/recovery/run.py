@@ -508,7 +508,7 @@ class RecoveryRun:
             survivor=choice,
             revision_before=max(revisions, default=None),
             revision_after=verification.revision,
-            judgement=replace(verification, checks=(*verification.checks, *kubernetes.checks)),
+            verification=replace(verification, checks=(*verification.checks, *kubernetes.checks)),
             seconds_to_writable=None if self.writable is None else round(self.writable - begun, 1),
             seconds_to_whole=round(verified_at - begun, 1),
             outcomes=tuple(self.outcomes),
@@ -645,7 +645,7 @@ def with_run_marked_closed(survey: Survey, run: str) -> Survey:
         run_dirs = tuple(
             replace(run_dir, finished=True) if run_dir.run == run else run_dir for run_dir in node.run_dirs
         )
-        return replace(node, keeps=run_dirs, containers=mark_permanent_containers(node.containers, run_dirs))
+        return replace(node, run_dirs=run_dirs, containers=mark_permanent_containers(node.containers, run_dirs))
 
     return replace(survey, nodes=tuple(mark_node_closed(node) for node in survey.nodes))
 

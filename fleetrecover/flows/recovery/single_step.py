@@ -37,7 +37,7 @@ TASKS = ("fence", "keep-data", "reset", "start", "member-add", "join", "promote"
 """The tasks, in runbook order. Each step class lists the tasks that run it."""
 _LOOP = ("member-add", "join", "start", "promote")
 """The tasks that are repeated for each member."""
-_REPLACING = (s.Fence, s.KeepData, s.RemoveMember, s.AddMember)
+_REPLACING = (s.Fence, s.BackUpData, s.RemoveMember, s.AddMember)
 """The steps that stop or replace a member. A new one needs a new confirmation."""
 
 
@@ -315,7 +315,7 @@ def was_plan_confirmed_earlier(plan: Plan) -> bool:
         revision = (agreed["revision"] or {}).get("action")
     except (InputError, LookupError, TypeError):  # a damaged journal, or that of an undo, confirms nothing
         return False
-    replacing = {(type(step).__name__, step.node) for step in plan.steps if isinstance(step, _REPLACING)}
+    replacing = {(step.code, step.node) for step in plan.steps if isinstance(step, _REPLACING)}
     return (
         last.get("survivor") == plan.survivor
         and plan.left_out.keys() == agreed["left_out"].keys()

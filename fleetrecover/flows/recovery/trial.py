@@ -140,11 +140,11 @@ def _boot_copy_and_query(driver: Driver, node: NodeFacts, step: s.Step) -> tuple
     name = step.paths.isolated_container_name(own_instance_name(driver.survey, node))
     rt, copy = driver.runtime_for(node.name), step.paths.path_of("partial")
     wal = posixpath.join(copy, "member", "wal") if step.paths.wal else None
-    spec = rt.quarantined(own.spec, name=name, data=copy, wal=wal, run=step.paths.run)
-    rt.check_quarantine(spec)
+    spec = rt.isolated(own.spec, name=name, data=copy, wal=wal, run=step.paths.run)
+    rt.check_isolation(spec)
     launch_isolated(driver, step, name, spec)
     revision = node.db.revision if node.db is not None else 0
-    isolated = s.Quarantine(
+    isolated = s.ResetInIsolation(
         step.node, step.paths, step.data, spec=spec, container=name, member_id=log.node_id, min_revision=revision
     )
     proof = await_revision_and_hash(driver, isolated)

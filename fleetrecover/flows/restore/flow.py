@@ -91,7 +91,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             "taken": plan.chosen.taken,
             "bump": plan.bump,
             "remedy": RESTORE,
-            "dead": sorted(plan.left_out.keys() - plan.unable),
+            "dead": sorted(plan.left_out.keys() - plan.hosts_unable_to_join),
             "sha256": plan.chosen.sha256,
             "revision": plan.chosen.revision,
             "fingerprint": r.fingerprint_restore_plan(seen.survey, plan),

@@ -196,8 +196,8 @@ class RestorePlanner:
             dead=dead,
             states=states,
             tools={},
-            neighbours=await_dependents(),
-            seats=diagnosis.members,
+            dependents=await_dependents(),
+            members=diagnosis.members,
             open_run=under_way,
             replace_living=self.options.replace_living,
             other_cluster=self.options.other_cluster,
@@ -401,7 +401,7 @@ class RestorePlanner:
 
         def query_host_dependents(host: Any) -> Any:
             names = dependent_names_of(self.env.fleet, survey.node(host.name))
-            return NodeReader(host, self.env.transport).read(runtime_of(survey.fleet, host).neighbours(names))
+            return NodeReader(host, self.env.transport).read(runtime_of(survey.fleet, host).dependents(names))
 
         found = _require_all_hosts_answered(probe_hosts(hosts, query_host_dependents))
         return {name: tuple(each.name for each in there) for name, there in found.items()}

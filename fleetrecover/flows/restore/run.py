@@ -93,7 +93,7 @@ class RestoreReport:
     outcome: str
     plan: RestorePlan
     trial: Proof | None
-    judgement: Verification
+    etcd_verification: Verification
     seconds_to_writable: float | None
     seconds_to_whole: float
     outcomes: tuple[StepResult, ...] = ()
@@ -104,11 +104,6 @@ class RestoreReport:
     guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
     lacks_members: bool = field(default=False, kw_only=True)  # `next` says how to bring them back
     cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # as in `RecoveryReport`
-
-    @property
-    def etcd_verification(self) -> Verification:
-        """The checks of etcd alone, without those of the API servers."""
-        return self.judgement
 
     @property
     def verification(self) -> Verification:
@@ -146,7 +141,7 @@ def _describe_work_after_restore(
         first_survey,
         last_survey,
         missing=missing,
-        unable={name: plan.left_out[name] for name in plan.unable},
+        unable={name: plan.left_out[name] for name in plan.hosts_unable_to_join},
         second_cluster=plan.second_cluster,
         # A dead host still has the old cluster's data, which `recover` gives up only for a named side.
         recover=recover_command_with_survivor(plan.targets[0]),
@@ -250,7 +245,7 @@ class RestoreRun:
             outcome="restored" if closed else "partial" if verification.ok else "check-failed",
             plan=plan,
             trial=trial,
-            judgement=verification,
+            verification=verification,
             seconds_to_writable=None if writable is None else round(writable - begun, 1),
             seconds_to_whole=round(verified_at - begun, 1),
             outcomes=tuple(self.outcomes),
@@ -318,7 +313,7 @@ class RestoreRun:
             for stage in plan.stages:
                 if stage.name in self._done:
                     continue
-                if any(isinstance(step, (s.StopNeighbours, s.StopUnit, *TOUCHING)) for step in stage.steps):
+                if any(isinstance(step, (s.StopDependents, s.StopUnit, *TOUCHING)) for step in stage.steps):
                     hold_stage = None
                 if stage.name == "switch":  # the old cluster takes no more snapshots, and the new one deletes none yet
                     self._mark_snapshots_ahead(driver, plan)
@@ -426,7 +421,7 @@ class RestoreRun:
         restore_env, failed = self.env, self._left_out.errors
         latest_survey = self._left_out.stop_etcd_on_failed_hosts(self._left_out.survey_all_hosts(), {}, plan.run)
         # Clients can have written to the restored cluster only if a quorum of it was started.
-        started = {each.node for each in self.outcomes if each.step in (s.StartOriginal.__name__, s.StartNew.__name__)}
+        started = {each.node for each in self.outcomes if each.step in (s.StartOriginal.code, s.StartNew.code)}
         has_served = plan.resumed or len(started) >= quorum(len(plan.targets))
         sound = [name for name in remaining if not has_served or has_every_acknowledged_write(latest_survey, name)]
         error = StoppedPartWay(_("the snapshot was restored, but too few members run for a quorum")).record_failures(
@@ -446,7 +441,7 @@ class RestoreRun:
             restore_env.clock,
         )
         options = self._left_out.options_with_failed_hosts(
-            RecoverOptions(frozenset(plan.left_out) - set(plan.unable), is_lossless=True)
+            RecoverOptions(frozenset(plan.left_out) - set(plan.hosts_unable_to_join), is_lossless=True)
         )
         try:
             survey, diagnosis, recovery = survey_and_plan(env, options, run=generate_run_id(latest_survey))

@@ -477,9 +477,9 @@ def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport) -
 
     Raises CheckFailed if there is no leader, although there was one before the run.
     """
-    patience = limits.HEALTHY if plan.was_available else limits.UNDO_ELECTION
-    deadline = env.clock() + patience
-    for __ in range(int(patience / limits.POLL)):
+    timeout = limits.HEALTHY if plan.was_available else limits.UNDO_ELECTION
+    deadline = env.clock() + timeout
+    for __ in range(int(timeout / limits.POLL)):
         survey = take_survey(env.fleet, env.transport, logs=False)
         if survey.healthy_nodes:
             return replace(report, is_available=True, kubernetes=await_and_check_kubernetes(env, survey, env.clock))

@@ -13,7 +13,7 @@ from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.planning.plan import Plan
-from fleetrecover.steps import KeepData, OpenRun, Stage, StopNeighbours, build_stage
+from fleetrecover.steps import BackUpData, OpenRun, Stage, StopDependents, build_stage
 from fleetrecover.survivor.choice import Choice, ProofKind
 
 
@@ -64,7 +64,7 @@ def require_plan_still_holds(
     again = new_plan.find_stage("fence")
     # The final WALs may change what the run records, and a dependent that still runs has no data. Neither is an etcd.
     stopping = (
-        {step.node for step in again.steps if not isinstance(step, OpenRun | StopNeighbours)}
+        {step.node for step in again.steps if not isinstance(step, OpenRun | StopDependents)}
         if again is not None
         else set()
     )
@@ -96,7 +96,7 @@ def split_stage_before_backup(stage: Stage, hosts: Collection[str]) -> tuple[Sta
     """Return the steps of these hosts that come before the backup of their data, and the rest of the stage."""
     before, rest = [], []
     for lane in stage.lanes:
-        count = len(list(takewhile(lambda step: step.node in hosts and not isinstance(step, KeepData), lane)))
+        count = len(list(takewhile(lambda step: step.node in hosts and not isinstance(step, BackUpData), lane)))
         before.append(lane[:count])
         rest.append(lane[count:])
     return (

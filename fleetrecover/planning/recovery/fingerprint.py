@@ -44,7 +44,7 @@ def first_format_fingerprint(survey: Survey, plan: Plan) -> str:
             found.append((node.log.node_id, *end))
         found.append([(k.run, k.original, k.work, k.booted, k.reset) for k in node.open_run_dirs()])
     found += [
-        (type(step).__name__, step.member_id if isinstance(step, s.RemoveMember) else step.node)
+        (step.code, step.member_id if isinstance(step, s.RemoveMember) else step.node)
         for step in _steps_in_first_format_order(plan)
     ]
     return hashlib.sha256(repr(found).encode()).hexdigest()[:16]
@@ -134,7 +134,7 @@ def _needs_no_confirmation(survey: Survey, step: s.Step) -> bool:
     """
     if isinstance(step, s.OpenRun | s.StopUnit):
         return True
-    if isinstance(step, s.KeepData):
+    if isinstance(step, s.BackUpData):
         return survey.node(step.node).log is None
     if not isinstance(step, s.StartOriginal):
         return False
@@ -152,7 +152,7 @@ def _is_transient_joiner_step(survey: Survey, plan: Plan, step: s.Step) -> bool:
 
 def _describe_step_for_basis(survey: Survey, step: s.Step) -> str:
     """Describe a step without the member that it contacts and without measured values."""
-    name = type(step).__name__
+    name = step.code
     match step:
         case s.RemoveMember():
             return f"{name} {step.member_id:x} ({step.member_name})"
@@ -175,7 +175,7 @@ def _describe_step_for_basis(survey: Survey, step: s.Step) -> str:
             gone = ", ".join(f"{member:x}" for member in step.seed.removed) or "nobody"
             # The new term is left out, because members without a leader keep raising theirs.
             return f"{name} on {step.node} as {step.seed.node_id:x}, without {gone}"
-        case s.BumpSeed() | s.BumpBooted() | s.Quarantine() if step.bump:
+        case s.BumpSeed() | s.BumpBooted() | s.ResetInIsolation() if step.bump:
             # The real amount follows from the run's id. Without it, a plan from a saved survey matches the operator's.
             db = survey.node(step.node).db
             return (
@@ -183,7 +183,7 @@ def _describe_step_for_basis(survey: Survey, step: s.Step) -> str:
             )
         case s.AssemblePair():
             return f"{name} on {step.node} from {step.pair.base.label}"
-        case s.AdoptSeed():
+        case s.InstallSeed():
             return f"{name} on {step.node} as {step.member_id:x}"
         case s.RaiseCommit() if not survey.node(step.node).is_healthy:
             return f"{name} on {step.node} to term {step.term}, index {step.last}"

@@ -37,10 +37,10 @@ from fleetrecover.planning.space import why_no_space_to_join
 from fleetrecover.runtime import runtime_name_of
 from fleetrecover.steps import (
     AddMember,
+    BackUpData,
     CheckFiles,
     EnsureImage,
     Join,
-    KeepData,
     Promote,
     Reopen,
     RestorePolicy,
@@ -167,7 +167,7 @@ def plan_joiner_preparation(
             if crash_looping or (run_dir is not None and run_dir.original)
             else "original"
         )
-        steps.append(KeepData(node.name, paths, data, part=part))
+        steps.append(BackUpData(node.name, paths, data, part=part))
     return [*steps, *ensure_image_and_files_steps(ctx, node, contact, joiner_definition(ctx, node, contact)[0])]
 
 

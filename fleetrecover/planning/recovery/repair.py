@@ -69,10 +69,10 @@ from fleetrecover.planning.recovery.join import (
 )
 from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run, unused_discard_dir_name
 from fleetrecover.steps import (
+    BackUpData,
+    BackUpServerFiles,
     DisarmAlarm,
     GiveNameBack,
-    KeepData,
-    KeepServerFiles,
     Promote,
     Rejoin,
     RemoveLeftover,
@@ -500,10 +500,10 @@ def _back_up_k3s_server_steps(ctx: PlanContext, node: NodeFacts, contact: NodeFa
     if node.has_member_data or node.active_containers:
         first = node.has_member_data and not (run_dir is not None and run_dir.original)
         steps.append(
-            KeepData(*ctx.step_location(node), part="original" if first else unused_discard_dir_name(ctx, node))
+            BackUpData(*ctx.step_location(node), part="original" if first else unused_discard_dir_name(ctx, node))
         )
     if foreign := server_directory_with_foreign_ca(ctx.survey, node, contact):
-        steps.append(KeepServerFiles(*ctx.step_location(node), server=foreign))
+        steps.append(BackUpServerFiles(*ctx.step_location(node), server=foreign))
     return steps
 
 

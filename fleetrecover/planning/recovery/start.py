@@ -29,9 +29,9 @@ from fleetrecover.steps import (
     OpenRun,
     Stage,
     StartDelayed,
-    StartNeighbours,
+    StartDependents,
     Step,
-    StopNeighbours,
+    StopDependents,
     build_stage,
 )
 
@@ -128,7 +128,7 @@ def with_dependent_restart_stages(ctx: PlanContext, stages: list[Stage | None]) 
             continue
         where = ctx.step_location(node)
         lane = [] if node.name in opened else plan_open_run(ctx, node, ctx.survivor)
-        lane += [StopNeighbours(*where, names=names), StartNeighbours(*where, names=names), AwaitApiServer(*where)]
+        lane += [StopDependents(*where, names=names), StartDependents(*where, names=names), AwaitApiServer(*where)]
         title = _("Restart the control plane on {node}", node=node.name)
         restarts.append(build_stage(f"restart-{node.name}", title, [lane], essential=[node.name]))
     return [*stages, *restarts]

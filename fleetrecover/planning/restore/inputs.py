@@ -58,7 +58,7 @@ class ChosenSnapshot:
 class RestoreInputs:
     """Everything beside the survey that the plan of a restore depends on.
 
-    `states`, `tools` and `neighbours` (the containers that depend on etcd) are by host. For a host that lacks the
+    `states`, `tools` and `dependents` (the containers that depend on etcd) are by host. For a host that lacks the
     image, `givers` has the host to copy it from and the image id there. `like` is the definition given with --like,
     from the host `like_hostname`. `other_cluster` is --other-cluster.
     """
@@ -67,8 +67,8 @@ class RestoreInputs:
     dead: frozenset[str]
     states: Mapping[str, RestoreState]
     tools: Mapping[str, RestoreTool]
-    neighbours: Mapping[str, tuple[str, ...]]
-    seats: tuple[ClusterMember, ...] = ()
+    dependents: Mapping[str, tuple[str, ...]]
+    members: tuple[ClusterMember, ...] = ()
     open_run: ActiveRun | None = None
     replace_living: bool = False
     like: Definition | None = None
@@ -119,17 +119,12 @@ class RestorePlan:
     lost_objects: Losses | None = None  # set for the prompt only
     dropped: tuple[str, ...] = ()  # the members that have no host in the inventory, and will be members no more
     leased: LeasedKeys | None = field(default=None, kw_only=True)  # set for the prompt only
-    unable: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
+    hosts_unable_to_join: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
     second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
     dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
     has_moved_data: bool = field(
         default=False, kw_only=True
     )  # an earlier attempt has, so some data may be the snapshot's
-
-    @property
-    def hosts_unable_to_join(self) -> tuple[str, ...]:
-        """`unable`, under the name that `Plan` has for it."""
-        return self.unable
 
     @property
     def steps(self) -> tuple[Step, ...]:
@@ -145,7 +140,7 @@ def is_from_other_cluster(survey: Survey, inputs: RestoreInputs) -> bool:
     """Return whether no member id or peer address in the snapshot is known here. False if the snapshot lists no members."""
     if inputs.definitions and not any(node.has_member_data for node in survey.nodes):
         return False  # Empty hosts belong to no cluster, and a restore replaces nothing on them.
-    return are_members_unknown(survey, inputs.chosen.members, inputs.seats)
+    return are_members_unknown(survey, inputs.chosen.members, inputs.members)
 
 
 def are_members_unknown(

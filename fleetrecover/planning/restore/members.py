@@ -185,7 +185,7 @@ def _find_definition_to_copy(ctx: PlanContext, job: RestoreJob) -> tuple[Definit
             return require_reproducible_definition(ctx, node, own), node.hostname
     if job.inputs.like is not None:
         return job.inputs.like, job.inputs.like_hostname
-    typed = runtime_of(ctx.survey.fleet).hand.definition()
+    typed = runtime_of(ctx.survey.fleet).manual_commands.definition()
     raise Refused(
         _(
             "no node has an etcd {noun}, so its command is not known; nothing was changed",
@@ -270,7 +270,7 @@ def do_all_members_agree(survey: Survey, inputs: RestoreInputs) -> bool:
     test_after_a_restore_and_its_undo_a_broken_cluster_is_as_it_was
     """
     serving = {node.name for node in survey.healthy_nodes}
-    if not serving or serving != {member.host for member in inputs.seats}:
+    if not serving or serving != {member.host for member in inputs.members}:
         return False
     if any(status.revision < inputs.chosen.revision for status in survey.healthy_statuses):
         return False

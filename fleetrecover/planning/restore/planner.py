@@ -45,7 +45,16 @@ from fleetrecover.planning.restore.preflight import (
 )
 from fleetrecover.planning.restore.stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
-from fleetrecover.steps import Fence, KeepData, RestoreAndBump, RestoreData, SendSnapshot, StartNew, StartOriginal, Step
+from fleetrecover.steps import (
+    BackUpData,
+    Fence,
+    RestoreAndBump,
+    RestoreData,
+    SendSnapshot,
+    StartNew,
+    StartOriginal,
+    Step,
+)
 
 
 def make_restore_plan(
@@ -90,7 +99,7 @@ def make_restore_plan(
             journaled_revision=inputs.journaled_revision,
             like=inputs.like_file,
         ),
-        members=inputs.seats,
+        members=inputs.members,
     )
     ctx.notes.extend(check_encryption_keys(inputs))
     job = RestoreJob(inputs, str(note["token"]) if note else token, note)
@@ -202,7 +211,7 @@ def check_restore_invariants(fleet: Fleet, plan: RestorePlan) -> None:
             raise FleetRecoverError(
                 _("invariant broken: {node} would be stopped after another was started", node=step.node)
             )
-        if isinstance(step, RestoreData | RestoreAndBump) and done & {Fence, KeepData}:
+        if isinstance(step, RestoreData | RestoreAndBump) and done & {Fence, BackUpData}:
             raise FleetRecoverError(
                 _("invariant broken: {node} would be stopped before its new data is ready", node=step.node)
             )
@@ -220,5 +229,5 @@ def fingerprint_restore_plan(survey: Survey, plan: RestorePlan) -> str:
         lasting = [(c.id, c.name) for c in node.containers if not is_recreated_by_unit(node, c)]
         basis.append((node.name, node.is_accessible, node.is_healthy, lasting))
         basis.append([(run_dir.run, run_dir.original) for run_dir in node.open_run_dirs()])
-    basis += sorted((type(step).__name__, step.node) for step in plan.steps)  # a new leader changes only their order
+    basis += sorted((step.code, step.node) for step in plan.steps)  # a new leader changes only their order
     return hashlib.sha256(repr(basis).encode()).hexdigest()[:16]

@@ -25,7 +25,7 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
     if has_restore_moved_data(inputs):
         return
     # A member that is not fenced could keep serving the old data beside the restored cluster.
-    away = find_unaccounted_voters(survey, RecoverOptions(inputs.dead), inputs.seats)
+    away = find_unaccounted_voters(survey, RecoverOptions(inputs.dead), inputs.members)
     hosts = {node.name for node in survey.nodes if not node.is_accessible} - inputs.dead
     missing = tuple(dict.fromkeys([*away, *sorted(hosts)]))
     if missing:
@@ -36,7 +36,7 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
             missing=", ".join(missing),
         )
         again = f"snapshot restore {quote(inputs.chosen.name)}"
-        found = unaccounted_voters_finding(survey, missing, inputs.seats, so, dead=inputs.dead, command=again)
+        found = unaccounted_voters_finding(survey, missing, inputs.members, so, dead=inputs.dead, command=again)
         raise Undetermined(_("{message}; nothing was changed", message=found.message), hint=found.advice)
     if inputs.replace_living:
         return
@@ -65,11 +65,11 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
             absent.message,
             hint=_("{advice}; to restore the snapshot anyway: --replace-living", advice=absent.advice),
         )
-    unresponsive = find_unqueried_quorum(survey, inputs.seats)
+    unresponsive = find_unqueried_quorum(survey, inputs.members)
     may_serve = (
         unresponsive_finding(survey, unresponsive)
         if unresponsive
-        else leader_without_reads_finding(survey, inputs.seats)
+        else leader_without_reads_finding(survey, inputs.members)
     )
     if may_serve is not None:
         may_serve = access_denied_finding(survey) or may_serve

@@ -44,14 +44,14 @@ from fleetrecover.planning.stop_order import stop_leader_last_stages
 from fleetrecover.planning.units import build_fence_targets, unit_planner_for
 from fleetrecover.runtime import manual
 from fleetrecover.steps import (
-    AdoptRestored,
     AwaitQuorum,
+    BackUpData,
     BeginStop,
     CheckFiles,
     EnsureImage,
     Fence,
     FinishRun,
-    KeepData,
+    InstallRestored,
     NoteRestore,
     OpenRun,
     RemoveLeftover,
@@ -59,11 +59,11 @@ from fleetrecover.steps import (
     RestoreData,
     SendSnapshot,
     Stage,
-    StartNeighbours,
+    StartDependents,
     StartNew,
     StartOriginal,
     Step,
-    StopNeighbours,
+    StopDependents,
     TrialBoot,
     build_stage,
 )
@@ -104,7 +104,9 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
         notes=tuple(ctx.notes),
         resumed=resumed,
         dropped=tuple(member.label for member in ctx.members if member.host is None),
-        unable=tuple(name for name, why in ctx.left_out_reasons.items() if why is LeftOutReason.CANNOT_JOIN),
+        hosts_unable_to_join=tuple(
+            name for name, why in ctx.left_out_reasons.items() if why is LeftOutReason.CANNOT_JOIN
+        ),
         second_cluster=second_cluster,
         dead=tuple(name for name in ctx.left_out if name in ctx.options.dead),
     )
@@ -247,7 +249,7 @@ def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Map
         build_base_manifest(ctx, RESTORE, str(note["hosts"][0])), restored=build_restored_cluster_record(job, note)
     )
     theirs = tuple(c.id for c in node.own_containers)
-    return OpenRun(*ctx.step_location(node), pin=manifest, containers=theirs)
+    return OpenRun(*ctx.step_location(node), manifest=manifest, containers=theirs)
 
 
 def _send_snapshot_step(
@@ -372,13 +374,13 @@ def _fence_for_restore_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts,
     if target and job.restore_state_of(node).is_installed:
         return []
     steps: list[Step] = []
-    names = job.inputs.neighbours.get(node.name, ())
+    names = job.inputs.dependents.get(node.name, ())
     if names:
-        steps.append(StopNeighbours(*ctx.step_location(node), names=names))
+        steps.append(StopDependents(*ctx.step_location(node), names=names))
     stopping = [
         container
         for container in node.containers
-        if container.role is not Role.QUARANTINE
+        if container.role is not Role.ISOLATED
         and (container.runs_or_autostarts or container.name == ctx.instance_name(node))
     ]
     run_dir = node.run_dir(ctx.run)
@@ -411,9 +413,9 @@ def _swap_in_restored_data_steps(ctx: PlanContext, job: RestoreJob, node: NodeFa
             while f"discarded-{number}" in taken:
                 number += 1
             part = f"discarded-{number}"
-        steps.append(KeepData(*ctx.step_location(node), part=part))
+        steps.append(BackUpData(*ctx.step_location(node), part=part))
     label = next((each.data.label for each in ctx.survey.nodes if each.has_member_data and each.data is not None), "")
-    return [*steps, AdoptRestored(*ctx.step_location(node), label=label)]
+    return [*steps, InstallRestored(*ctx.step_location(node), label=label)]
 
 
 def _start_restored_etcd_steps(
@@ -462,5 +464,5 @@ def _start_dependents_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) 
     """Start the containers that depend on etcd again."""
     if node.name in ctx.options.dead:
         return []
-    names = job.inputs.neighbours.get(node.name, ())
-    return [StartNeighbours(*ctx.step_location(node), names=names)] if names else []
+    names = job.inputs.dependents.get(node.name, ())
+    return [StartDependents(*ctx.step_location(node), names=names)] if names else []

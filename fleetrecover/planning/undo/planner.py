@@ -59,7 +59,7 @@ from fleetrecover.steps import (
     Stage,
     StartStopped,
     Step,
-    StopNeighbours,
+    StopDependents,
     build_stage,
 )
 
@@ -341,7 +341,7 @@ def _simulate_undone_runs(survey: Survey, runs: Collection[str]) -> Survey:
         nodes.append(
             replace(
                 node,
-                keeps=tuple(replace(each, undone=True) if each in in_effect else each for each in node.run_dirs),
+                run_dirs=tuple(replace(each, undone=True) if each in in_effect else each for each in node.run_dirs),
                 containers=tuple(each for each in node.containers if each.created_by_run not in runs),
                 status=None if any(has_data_for_undo_to_move(node, each) for each in in_effect) else node.status,
             )
@@ -654,7 +654,7 @@ def _stop_clients_steps(
     if not (kind == RESTORE or _was_bumped(survey, run)) or not any(has_data_for_undo_to_move(*each) for each in kept):
         return []
     names = dependent_names_of(survey.fleet, node)
-    return [StopNeighbours(node.name, *run_paths_and_data_dir(node, run), names=names)] if names else []
+    return [StopDependents(node.name, *run_paths_and_data_dir(node, run), names=names)] if names else []
 
 
 def _stop_instances_steps(survey: Survey, node: NodeFacts, run: str, start_order: StartOrder) -> list[Step]:

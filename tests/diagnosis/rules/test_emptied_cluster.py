@@ -36,7 +36,7 @@ def test_a_revision_below_the_last_runs_degrades_the_cluster() -> None:
     ended = proven(survey)
     fine = diagnose_and_verify(at(survey, ended), RecoverOptions())
     assert fine.verdict is Verdict.HEALTHY and fine.diagnosis.findings[0].code == "kept-data"
-    undone = tuple(replace(n, keeps=tuple(replace(k, undone=True) for k in n.run_dirs)) for n in survey.nodes)
+    undone = tuple(replace(n, run_dirs=tuple(replace(k, undone=True) for k in n.run_dirs)) for n in survey.nodes)
     taken_back = diagnose_and_verify(at(replace(survey, nodes=undone), ended - 1), RecoverOptions())
     assert "less-than-before" not in {found.code for found in taken_back.diagnosis.findings}, "that was to be so"
     less = diagnose_and_verify(at(survey, ended - 1), RecoverOptions())
@@ -62,10 +62,10 @@ ENDED = RunDir(
 )
 
 
-def told(revisions: list[int], *keeps: RunDir) -> str:
+def told(revisions: list[int], *run_dirs: RunDir) -> str:
     """What is said of members that serve these revisions."""
     live = [
-        surveys.node(n, status=replace(surveys.status(n, healthy=True), revision=revision), keeps=keeps)
+        surveys.node(n, status=replace(surveys.status(n, healthy=True), revision=revision), run_dirs=run_dirs)
         for n, revision in enumerate(revisions, 1)
     ]
     found = wiped_cluster_finding(surveys.survey(*live), live)

@@ -123,7 +123,7 @@ def test_alarms_are_read_from_the_database_if_etcd_cannot_be_queried() -> None:
 
 
 def directory(free: int, size: int = 10**9, **more: object) -> DataDir:
-    values = {"exists": True, "has_member": True, "keep_root": "/k", "size": size, "free": free, **more}
+    values = {"exists": True, "has_member": True, "backup_root": "/k", "size": size, "free": free, **more}
     return DataDir("/d", "/d", **values)  # type: ignore[arg-type]
 
 
@@ -218,8 +218,8 @@ ASIDE: dict[str, Any] = {"restart_policy": "no", "id": "d" * 64}
         ),
         ({"helpers": (("etcd-restore", "exited"),)}, "leftover-container"),
         ({"helpers": (("etcd-rolling-snapshots", "running"),)}, None),
-        ({"keeps": (RunDir("trial-1", "/k/trial-1", None, bytes=10**7),)}, "leftover-trial"),
-        ({"keeps": (RunDir("r1", "/k/r1", None),)}, None),
+        ({"run_dirs": (RunDir("trial-1", "/k/trial-1", None, bytes=10**7),)}, "leftover-trial"),
+        ({"run_dirs": (RunDir("r1", "/k/r1", None),)}, None),
         ({"containers": (container(restart_policy="no"),)}, "no-restart-policy"),
         ({"containers": (container(restart_policy=""),)}, "no-restart-policy"),
         ({"containers": (container("exited", restart_policy="no"),)}, None),
@@ -277,21 +277,21 @@ def kept(run: str, **more: object) -> RunDir:
         ((kept("r1"),), (kept("r1", undoing=True),), ""),
         ((kept("r1"),), (kept("r1", undoing=True, undone=True),), "run r1 left 4 MB"),
         ((kept("r1", finished=False),), (), ""),
-        ((replace(kept("r1"), pin=None),), (), ""),
+        ((replace(kept("r1"), manifest=None),), (), ""),
     ],
 )
 def test_the_backups_of_closed_runs_are_reported_in_one_finding(
     first: tuple[RunDir, ...], second: tuple[RunDir, ...], says: str
 ) -> None:
     """A run that is being undone is not closed, and an open run hides a missing restart policy."""
-    only(told(node(1, keeps=first), node(2, keeps=second)), "kept-data" if says else None, says)
-    loose = node(1, keeps=first, containers=(container(restart_policy="no"),))
+    only(told(node(1, run_dirs=first), node(2, run_dirs=second)), "kept-data" if says else None, says)
+    loose = node(1, run_dirs=first, containers=(container(restart_policy="no"),))
     under_way = any(keep.manifest and not keep.finished and not keep.undone for keep in first)
     assert ("no-restart-policy" in {code for code, _ in told(loose)}) is not under_way
 
 
 def test_an_unreachable_host_gets_no_host_findings() -> None:
-    only(told(node(1, reachable=False, clock_offset=99.0, keeps=(kept("r1"),))), None)
+    only(told(node(1, reachable=False, clock_offset=99.0, run_dirs=(kept("r1"),))), None)
 
 
 @pytest.mark.parametrize(

@@ -41,7 +41,7 @@ def test_an_unresponsive_runtime_and_an_untracked_container_are_reported() -> No
 def test_containers_of_an_open_run_are_not_reported(role: str, more: dict[str, Any]) -> None:
     labels = {ROLE_LABEL: role, RUN_LABEL: "r1"}
     made = container(**{"name": "etcd-of-r1", "id": "d" * 64, "labels": labels, **more})
-    assert told(node(1, log(1, [(2, 20)]), containers=(container(), made), keeps=(reset_run_dir("r1"),))) == []
+    assert told(node(1, log(1, [(2, 20)]), containers=(container(), made), run_dirs=(reset_run_dir("r1"),))) == []
 
 
 def test_recover_removes_the_force_flag_only_from_the_serving_container() -> None:

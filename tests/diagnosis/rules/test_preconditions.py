@@ -156,7 +156,7 @@ def test_of_two_interrupted_undos_the_later_is_reported_with_its_hosts() -> None
     """The earlier undo starts from the data that the later one restores."""
     older, younger = RunDir("r1", "/k/r1", None, undoing=True), RunDir("r2", "/k/r2", None, undoing=True)
     found = interrupted_undo_finding(
-        survey(node(1, keeps=(older, replace(younger, undoing=False))), node(2, keeps=(younger,)), node(3))
+        survey(node(1, run_dirs=(older, replace(younger, undoing=False))), node(2, run_dirs=(younger,)), node(3))
     )
     assert found is not None and found.node == "etcd2"
     assert "the undo of run r2 was interrupted on etcd2," in found.message
@@ -194,8 +194,10 @@ def test_rm_forbids_a_fence_only_if_nothing_recreates_the_container(
 
 @pytest.mark.parametrize("serves", [True, False])
 def test_an_interrupted_undo_is_not_quorum_lost_while_the_cluster_is_available(serves: bool) -> None:
-    keeps = (RunDir("r1", "/k/r1", None, undoing=True),)
-    only = node(1, log(1, [(2, 20)], voters=(1,)), keeps=keeps, status=status(1, healthy=serves), members=members(1))
+    run_dirs = (RunDir("r1", "/k/r1", None, undoing=True),)
+    only = node(
+        1, log(1, [(2, 20)], voters=(1,)), run_dirs=run_dirs, status=status(1, healthy=serves), members=members(1)
+    )
     found = diagnose(survey(only), RecoverOptions())
     assert (found.verdict is not Verdict.QUORUM_LOST) is serves
     assert serves or (found.cause is not None and found.cause.code == "undo-open")

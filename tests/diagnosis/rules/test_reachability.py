@@ -37,7 +37,7 @@ OR_REPLACED += "then run `fleetrecover diagnose`"
 NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overwritten or is gone for good: "
 
 
-def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
+def members(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
     return members_of_configuration(there, configuration(voters))
 
 
@@ -112,19 +112,19 @@ def test_the_advice_for_an_unaccounted_voter_depends_on_why_it_is_missing(
     nodes: list[NodeFacts], away: list[str], voters: tuple[int, ...], dead: list[str], advice: str
 ) -> None:
     there = survey(*nodes)
-    assert unaccounted_voters_finding(there, away, seats(there, *voters), dead=frozenset(dead)).advice == advice
+    assert unaccounted_voters_finding(there, away, members(there, *voters), dead=frozenset(dead)).advice == advice
 
 
 def test_the_finding_names_each_unaccounted_voter_and_the_reason() -> None:
     there = survey(FIRST, unreachable_node(2), unreachable_node(3))
-    two = unaccounted_voters_finding(there, ["etcd2", "etcd3"], seats(there, 1, 2, 3), command="undo r1")
+    two = unaccounted_voters_finding(there, ["etcd2", "etcd3"], members(there, 1, 2, 3), command="undo r1")
     assert (two.node, two.message) == (
         None,
         "etcd2, etcd3 are unreachable and not declared dead, and may still be running behind a network partition "
         "(etcd2, etcd3: no route to it)",
     )
     assert two.advice.endswith("`fleetrecover undo r1 --dead etcd2 --dead etcd3`")
-    one = unaccounted_voters_finding(there, ["etcd9"], seats(there, 1, 9))
+    one = unaccounted_voters_finding(there, ["etcd9"], members(there, 1, 9))
     assert (one.node, one.message) == (
         "etcd9",
         "etcd9 is on no host of the inventory and not declared dead, and may still be running elsewhere",
@@ -164,13 +164,13 @@ def test_an_unreachable_member_of_a_live_cluster_is_reported_unless_declared_dea
     nodes: list[NodeFacts], who: int, more: dict[str, Any], code: str, advice: str
 ) -> None:
     there = survey(*nodes)
-    [seat] = (replace(seat, **more) for seat in seats(there, 1, 2, 9) if seat.id == who)
-    found = unreachable_member_finding(there, seat, frozenset())
+    [member] = (replace(member, **more) for member in members(there, 1, 2, 9) if member.id == who)
+    found = unreachable_member_finding(there, member, frozenset())
     assert (("", "") if found is None else (found.code, found.advice)) == (code, advice)
     assert found is None or found.waits
-    assert unreachable_member_finding(there, seat, frozenset({f"etcd{who}"})) is None
+    assert unreachable_member_finding(there, member, frozenset({f"etcd{who}"})) is None
     if who == 9:
-        quiet = unreachable_member_finding(there, seat, frozenset({"etcd2"}))
+        quiet = unreachable_member_finding(there, member, frozenset({"etcd2"}))
         assert quiet is not None and quiet.advice.startswith("add its host")
 
 
@@ -240,14 +240,14 @@ def test_the_advice_begins_with_the_host_most_likely_to_have_the_members_data(
     others: list[NodeFacts], away: list[str], dead: list[str], begins: str
 ) -> None:
     there = survey(FIRST, *others)
-    assert unaccounted_voters_finding(there, away, seats(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(
+    assert unaccounted_voters_finding(there, away, members(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(
         begins
     )
 
 
 def test_a_disk_is_not_called_unreadable_while_the_container_runtime_is_down() -> None:
     there = survey(FIRST, replace(UNREADABLE, cli_version=None))
-    advice = unaccounted_voters_finding(there, ["etcd9"], seats(there, 1, 9)).advice
+    advice = unaccounted_voters_finding(there, ["etcd9"], members(there, 1, 9)).advice
     assert "it may have the data of etcd9" in advice and "is unreadable" not in advice
 
 

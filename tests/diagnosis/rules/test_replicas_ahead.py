@@ -211,17 +211,17 @@ def test_a_member_with_a_damaged_wal_is_compared_by_its_applied_index(applied: i
 
 
 def pinned(kind: str = "reset", survivor: str = "etcd3", **more: object) -> RunDir:
-    pin = RunManifest(RUN, "prod", survivor, "2026-01-01T00:00:00Z", kind)
-    return RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True, **more)  # type: ignore[arg-type]
+    manifest = RunManifest(RUN, "prod", survivor, "2026-01-01T00:00:00Z", kind)
+    return RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", manifest, containers=True, **more)  # type: ignore[arg-type]
 
 
 def test_a_run_with_a_wiped_survivor_is_blocked_once_a_member_with_data_returns() -> None:
-    chief = node(3, emptied(3), keeps=(pinned(original=True, work=True),), containers=DOWN)
+    chief = node(3, emptied(3), run_dirs=(pinned(original=True, work=True),), containers=DOWN)
     back = node(1, log(1, [(1, 3), (2, 15)], writes=13), containers=DOWN)
     found = diagnose(survey(back, node(2), chief), RecoverOptions())
     assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
     assert f"fleetrecover undo {RUN}" in found.cause.advice
-    settled = replace(back, keeps=(pinned(original=True),))
+    settled = replace(back, run_dirs=(pinned(original=True),))
     assert diagnose(survey(settled, node(2), chief), RecoverOptions()).remedy is Remedy.RESET
     assert diagnose(survey(back, node(2), chief), RecoverOptions(survivor="etcd3")).remedy is Remedy.RESET
 
@@ -255,9 +255,11 @@ def test_a_database_that_applied_more_than_its_wal_holds_can_be_ahead_of_the_sur
 
 def test_a_finished_runs_backup_is_reported_if_it_is_ahead_of_the_survivor() -> None:
 
-    def told(revision: int, *keeps: RunDir, applied: int = 10, alone: bool = False) -> str:
+    def told(revision: int, *run_dirs: RunDir, applied: int = 10, alone: bool = False) -> str:
         chief = node(2, log(2, [(1, 3), (2, 7)]), containers=DOWN, db=database(revision, applied=applied))
-        return best(node(1, keeps=keeps or (finished_run_dir(FIRST_RUN),)), replace(chief, db=None) if alone else chief)
+        return best(
+            node(1, run_dirs=run_dirs or (finished_run_dir(FIRST_RUN),)), replace(chief, db=None) if alone else chief
+        )
 
     assert f"at revision 19, but run {FIRST_RUN} recovered from revision 20, and that data still exists" in told(19)
     assert f"`fleetrecover undo {FIRST_RUN}` restores the backup" in told(19)
@@ -278,7 +280,7 @@ def test_an_undone_revision_bump_is_not_counted_as_writes(revision, writes, undo
     state = {"undone": True, "original": False, "withdrawn": ("withdrawn",)} if undone else {}
     run_dirs = (finished_run_dir(FIRST_RUN, raised, **state), finished_run_dir(SECOND_RUN, rebuilt, **state))
     survivor = node(2, log(2, [(1, 3), (2, 7)]), containers=DOWN, db=database(revision, applied=10))
-    assert ("that data still exists" in best(node(1, keeps=run_dirs), survivor)) is is_refused
+    assert ("that data still exists" in best(node(1, run_dirs=run_dirs), survivor)) is is_refused
 
 
 @pytest.mark.parametrize(
@@ -301,18 +303,18 @@ def test_data_created_by_a_reseed_is_not_ahead_of_its_survivor(
     def keep(**more: object) -> RunDir:
         there = pinned(**more)  # type: ignore[arg-type]
         assert there.manifest is not None
-        return replace(there, pin=replace(there.manifest, method=method))
+        return replace(there, manifest=replace(there.manifest, method=method))
 
-    chief = node(3, log(3, [(1, 3), (2, 9)]), keeps=(keep(original=True),), containers=DOWN)
+    chief = node(3, log(3, [(1, 3), (2, 9)]), run_dirs=(keep(original=True),), containers=DOWN)
     made = replace(log(1, [(1, 3), (2, 9), (2 + term, 1)], commit=13), last_write=written or None)
     run = find_open_run(survey(chief))
     assert run is not None
-    back = node(1, made, containers=DOWN, keeps=(keep(),) if seen else ())
+    back = node(1, made, containers=DOWN, run_dirs=(keep(),) if seen else ())
     assert (ahead_of_run_finding(survey(back, chief), RecoverOptions(), run) is not None) is counts
 
 
 def test_data_of_another_cluster_does_not_block_an_open_run() -> None:
-    chief = node(3, log(3, [(1, 3), (2, 9)]), keeps=(pinned(original=True),), containers=DOWN)
+    chief = node(3, log(3, [(1, 3), (2, 9)]), run_dirs=(pinned(original=True),), containers=DOWN)
     run = find_open_run(survey(chief))
     assert run is not None
     for cluster, counts in ((9, True), (8, False)):
@@ -349,7 +351,7 @@ def test_if_only_a_learner_has_data_the_advice_restores_its_database() -> None:
 
 
 def test_an_open_run_is_blocked_by_a_diverged_wal() -> None:
-    chief = node(3, log(3, [(1, 3), (5, 9)]), keeps=(pinned(original=True),), containers=DOWN)
+    chief = node(3, log(3, [(1, 3), (5, 9)]), run_dirs=(pinned(original=True),), containers=DOWN)
     back = node(1, log(1, [(1, 3), (3, 5)], commit=7), containers=DOWN)
     found = diagnose(survey(back, node(2), chief), RecoverOptions())
     assert found.cause is not None and (found.remedy, found.cause.code) == (Remedy.BLOCKED, MORE_DATA)
@@ -367,18 +369,18 @@ def test_an_open_run_is_blocked_by_a_diverged_wal() -> None:
     ],
 )
 def test_only_committed_data_beyond_the_survivors_blocks_an_open_run(back: Log, lacks: str) -> None:
-    run = find_open_run(survey(node(3, keeps=(pinned(original=True),))))
+    run = find_open_run(survey(node(3, run_dirs=(pinned(original=True),))))
     assert run is not None
-    chief = node(3, log(3, [(1, 3), (2, 9)]), keeps=(pinned(original=True),), containers=DOWN)
+    chief = node(3, log(3, [(1, 3), (2, 9)]), run_dirs=(pinned(original=True),), containers=DOWN)
 
     def told(other: NodeFacts, wish: RecoverOptions | None = None, chief: NodeFacts = chief) -> str:
         found = ahead_of_run_finding(survey(other, node(2), chief), wish or RecoverOptions(), run)
         return found.message if found is not None else ""
 
-    other = node(1, back, containers=DOWN, keeps=(pinned(),))
+    other = node(1, back, containers=DOWN, run_dirs=(pinned(),))
     assert (lacks in told(other)) and bool(told(other)) is bool(lacks)
     # the run has set it aside itself, or is told by name, or serves already, or the log is that of nobody
-    assert not told(replace(other, keeps=(pinned(original=True),)))
+    assert not told(replace(other, run_dirs=(pinned(original=True),)))
     assert not told(other, RecoverOptions(survivor="etcd3"))
     assert not told(other, chief=replace(chief, status=status(3, healthy=True)))
     assert not told(other, chief=replace(chief, log=None))
@@ -386,7 +388,7 @@ def test_only_committed_data_beyond_the_survivors_blocks_an_open_run(back: Log, 
 
 
 def test_the_finding_says_diverged_only_if_every_returned_wal_has_diverged() -> None:
-    chief = node(3, log(3, [(1, 3), (2, 9)]), keeps=(pinned(original=True),), containers=DOWN)
+    chief = node(3, log(3, [(1, 3), (2, 9)]), run_dirs=(pinned(original=True),), containers=DOWN)
     run = find_open_run(survey(chief))
     assert run is not None
     other, beyond = node(1, log(1, [(1, 3), (3, 5)], commit=8)), node(2, log(2, [(1, 3), (2, 10)], commit=13))
@@ -395,7 +397,7 @@ def test_the_finding_says_diverged_only_if_every_returned_wal_has_diverged() -> 
 
 
 def test_the_finding_says_that_the_runs_survivor_is_empty() -> None:
-    chief = node(3, emptied(3), keeps=(pinned(original=True),), containers=DOWN)
+    chief = node(3, emptied(3), run_dirs=(pinned(original=True),), containers=DOWN)
     back = node(1, log(1, [(1, 3)], writes=3), containers=DOWN)
     run = find_open_run(survey(chief))
     assert run is not None
@@ -438,16 +440,16 @@ def test_the_advice_names_only_an_eligible_survivor() -> None:
 
 
 def test_the_advice_undoes_an_open_reset_that_has_another_survivor() -> None:
-    chief = node(3, emptied(3), keeps=(pinned(original=True),))
+    chief = node(3, emptied(3), run_dirs=(pinned(original=True),))
     assert f"`fleetrecover undo {RUN}`" in advice(node(1, log(1, [(1, 3), (2, 9)])), chief)
-    assert "undo" not in advice(node(1, log(1, [(1, 3), (2, 9)])), replace(chief, keeps=(pinned("repair"),)))
+    assert "undo" not in advice(node(1, log(1, [(1, 3), (2, 9)])), replace(chief, run_dirs=(pinned("repair"),)))
 
 
 def test_data_in_an_open_runs_backup_is_given_up_by_undo_and_not_by_hand() -> None:
     """Every survey would read it again from the run directory."""
     chosen, other = log(1, [(1, 3), (2, 9)], writes=4), log(1, [(1, 3), (3, 9)], writes=5)
     for has_member in (True, False):
-        chief = node(1, chosen, keeps=(pinned(original=True, survivor="etcd1"),))
+        chief = node(1, chosen, run_dirs=(pinned(original=True, survivor="etcd1"),))
         assert chief.data is not None
         chief = replace(chief, data=replace(chief.data, has_member=has_member))
         told = duplicate_host_findings(survey(chief, node(2, other)))[0].advice
@@ -464,7 +466,7 @@ def test_a_repair_that_moved_data_and_lost_quorum_is_reset_from_the_newly_chosen
     keep = RunDir(
         RUN, "/k", RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", "repair"), containers=True, original=True
     )
-    seen = replace(seen, nodes=tuple(replace(n, keeps=(keep,)) if n.name == "n2" else n for n in seen.nodes))
+    seen = replace(seen, nodes=tuple(replace(n, run_dirs=(keep,)) if n.name == "n2" else n for n in seen.nodes))
     wish = RecoverOptions(frozenset({"n3"}))
     found = diagnose(seen, replace(wish, survivor="n1"))
     assert found.open_run is not None and found.open_run.has_moved_data

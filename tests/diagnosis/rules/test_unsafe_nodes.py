@@ -29,9 +29,9 @@ BASE = ("etcd1", PATHS, "/var/lib/etcd")
 FENCE = s.Fence(*BASE, (s.FenceTarget("c", "etcd", "etcd.fleetrecover-r1"),))
 TOUCHING = {
     "fence": FENCE,
-    "keep": s.KeepData(*BASE),
+    "keep": s.BackUpData(*BASE),
     "elsewhere": s.KeepElsewhere(*BASE, "/w", 1),
-    "adopt": s.Adopt(*BASE),
+    "adopt": s.InstallCopy(*BASE),
     "start": s.StartOriginal(*BASE, "c", "etcd", "always"),
 }
 SWARM = {"com.docker.swarm.task.id": "x"}

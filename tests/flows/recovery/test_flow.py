@@ -331,7 +331,7 @@ def test_dead_by_host_name_member_name_or_id_gives_the_same_plan(word: str) -> N
     def steps(seen: Survey, dead: str) -> tuple[object, ...]:
         wish = RecoverOptions(frozenset({dead}))
         plan = make_plan(seen, diagnose(seen, wish), wish, run="r", started="2026-01-01T00:00:00Z")
-        return ([(type(each).__name__, each.node) for each in plan.steps], plan.joins, dict(plan.left_out))
+        return ([(each.code, each.node) for each in plan.steps], plan.joins, dict(plan.left_out))
 
     fleet = FakeFleet.broken(3, dead=1)
     fleet.nodes[1].data = None
@@ -348,9 +348,11 @@ def test_dead_by_host_name_member_name_or_id_gives_the_same_plan(word: str) -> N
 
 def test_a_run_remembers_its_dead_hosts_while_they_stay_unreachable() -> None:
     """Runs of earlier versions recorded the arguments as they were typed."""
-    pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", dead=("3", "etcd3", "never-heard-of"))
-    keep = RunDir("r1", "/d/r1", pin, original=True)
-    first = node(1, log(1, [(2, 56)]), containers=(container("exited"),), keeps=(keep,))
+    manifest = RunManifest(
+        "r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", dead=("3", "etcd3", "never-heard-of")
+    )
+    keep = RunDir("r1", "/d/r1", manifest, original=True)
+    first = node(1, log(1, [(2, 56)]), containers=(container("exited"),), run_dirs=(keep,))
     away = survey(first, node(2, None), unreachable_node(3))
     assert merge_dead_hosts(RecoverOptions(), away).dead == {"etcd3"}
     back = survey(first, node(2, None), node(3, None))
@@ -404,8 +406,8 @@ class TestRevisionToReach:
         from fleetrecover.diagnosis.diagnose import diagnose
 
         keep = RunDir("r1", "/d/r1", RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
-        one = node(1, log(1, [(2, 56)]), db=database(46, applied=56), containers=down(1), keeps=(keep,))
-        other = node(2, log(2, [(2, 16)]), db=database(6, applied=16), containers=down(2), keeps=(keep,))
+        one = node(1, log(1, [(2, 56)]), db=database(46, applied=56), containers=down(1), run_dirs=(keep,))
+        other = node(2, log(2, [(2, 16)]), db=database(6, applied=16), containers=down(2), run_dirs=(keep,))
         seen = survey(one, other, node(3, None, containers=down(3)))
         diagnosis = replace(diagnose(seen, RecoverOptions()), choice=None)
         assert diagnosis.open_run is not None
@@ -445,7 +447,7 @@ class TestRevisionToReach:
     def test_closing_a_run_in_a_survey_leaves_the_other_runs_open(self) -> None:
         keep = RunDir("r1", "/d/r1", RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
         other = replace(keep, run="r2")
-        seen = survey(node(1, log(1, [(2, 56)]), keeps=(keep, other)))
+        seen = survey(node(1, log(1, [(2, 56)]), run_dirs=(keep, other)))
         assert [each.run for each in recover_run.with_run_marked_closed(seen, "r1").nodes[0].open_run_dirs()] == ["r2"]
 
     def test_a_run_records_the_highest_revision_before_its_first_change(
@@ -521,7 +523,7 @@ def test_an_obstacle_to_a_reseed_is_refused_before_the_fence_and_stops_the_run_a
         flow.recover(seen.env(), RecoverOptions(method=RESEED))
     assert seen.done == []
     monkeypatch.setattr(observe, "generate_run_id", lambda *_: "r1")
-    recorded = with_node(to_reseed(downgrade="3.4.0"), "n1", keeps=(RunDir("r1", "/kept/r1", None),))
+    recorded = with_node(to_reseed(downgrade="3.4.0"), "n1", run_dirs=(RunDir("r1", "/kept/r1", None),))
     seen = scenario(to_reseed(), to_reseed(), recorded)
     with pytest.raises(StoppedPartWay, match=r"a downgrade to 3\.4\.0 is enabled") as caught:
         flow.recover(seen.env(), RecoverOptions(method=RESEED))

@@ -192,8 +192,8 @@ def test_a_saved_plan_of_another_fleet_or_another_run_is_refused(
 def test_a_saved_plan_that_was_done_is_not_done_again(tmp_path: Path, play: Callable[..., list[str | None]]) -> None:
     fleet = degraded_fleet(3, 1)
     path, first = saved(tmp_path, fleet.survey())
-    keep = next(iter(fleet.node("n1").keeps.values()))
-    fleet.node("n1").keeps = {keep.run: keep} | {"r7": type(keep)("r7", "/d/r7", keep.manifest, finished=True)}
+    keep = next(iter(fleet.node("n1").run_dirs.values()))
+    fleet.node("n1").run_dirs = {keep.run: keep} | {"r7": type(keep)("r7", "/d/r7", keep.manifest, finished=True)}
     seen = fleet.survey()
     assert first[2] is not None
     with pytest.raises(Refused, match="the saved plan's run r7 is already closed on n1"):

@@ -40,8 +40,8 @@ def judged(seen: Survey, *dead: str) -> Diagnosis:
 
 
 def kept(run: str, survivor: str, kind: str = "reset", **more: object) -> RunDir:
-    pin = RunManifest(run, "prod", survivor, f"2026-01-0{1 if run == RUN else 2}T00:00:00Z", kind)
-    return RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", pin, containers=True, **more)  # type: ignore[arg-type]
+    manifest = RunManifest(run, "prod", survivor, f"2026-01-0{1 if run == RUN else 2}T00:00:00Z", kind)
+    return RunDir(run, f"/var/lib/etcd.fleetrecover/{run}", manifest, containers=True, **more)  # type: ignore[arg-type]
 
 
 def set_aside(there: NodeFacts) -> NodeFacts:
@@ -52,7 +52,7 @@ def set_aside(there: NodeFacts) -> NodeFacts:
 
 def test_a_repair_stays_open_if_its_backup_is_the_only_data_left() -> None:
     """A survey reads a run's backup only while the run is open."""
-    left = node(2, log(2, [(2, 90)]), containers=DOWN, keeps=(kept(RUN, "", "repair", original=True),))
+    left = node(2, log(2, [(2, 90)]), containers=DOWN, run_dirs=(kept(RUN, "", "repair", original=True),))
     found = judged(survey(off(1), set_aside(left), off(3)), "etcd1", "etcd3")
     assert found.remedy is Remedy.BLOCKED
     assert found.cause is not None and f"`fleetrecover undo {RUN}`" in found.cause.advice
@@ -60,7 +60,7 @@ def test_a_repair_stays_open_if_its_backup_is_the_only_data_left() -> None:
 
 def test_the_advice_undoes_a_repair_before_restoring_the_database_in_its_backup() -> None:
     """A restore is refused while the run is open, and the database is not at its usual path."""
-    left = node(2, None, containers=DOWN, db=database(20), keeps=(kept(RUN, "", "repair", original=True),))
+    left = node(2, None, containers=DOWN, db=database(20), run_dirs=(kept(RUN, "", "repair", original=True),))
     found = judged(survey(off(1), set_aside(left)), "etcd1")
     assert found.cause is not None
     first, _, then = found.cause.advice.partition("; then ")
@@ -70,7 +70,9 @@ def test_the_advice_undoes_a_repair_before_restoring_the_database_in_its_backup(
 
 def test_the_advice_undoes_a_repair_before_moving_the_damaged_database_in_its_backup() -> None:
     torn = Problem("corrupt", "page 3")
-    left = node(2, log(2, [(2, 90)]), containers=DOWN, db_problem=torn, keeps=(kept(RUN, "", "repair", original=True),))
+    left = node(
+        2, log(2, [(2, 90)]), containers=DOWN, db_problem=torn, run_dirs=(kept(RUN, "", "repair", original=True),)
+    )
     there = set_aside(left)
     told = rebuild_database_advice(survey(there), there)
     assert told.index(f"`fleetrecover undo {RUN}`") < told.index("mv /var/lib/etcd/member/snap/db ")
@@ -101,15 +103,15 @@ def test_data_discarded_by_an_older_run_still_blocks_the_cluster_of_another_run(
     """etcd2's data was discarded for etcd1's, which is lost, and etcd3 was recovered alone without either."""
     alone = log(3, [(2, 100), (NEW_TERM, 80)], voters=(3,), removed=(1, 2), removed_at={1: 101, 2: 102})
     serving = replace(
-        node(3, alone, db=database(170, applied=180), keeps=(kept(NEXT, "etcd3", original=True, finished=True),)),
+        node(3, alone, db=database(170, applied=180), run_dirs=(kept(NEXT, "etcd3", original=True, finished=True),)),
         status=EtcdStatus("3.4.23", 3, 9, 3, NEW_TERM, 180, 170, 4096, is_learner=False, healthy=True),
         members=members(3),
     )
     back = node(2, log(2, [(2, 150)], commit=149), containers=DOWN, db=database(145, applied=149))
-    for keeps in ((), (kept(RUN, "etcd1", original=True),)):
-        there = set_aside(replace(back, keeps=keeps)) if keeps else back
+    for run_dirs in ((), (kept(RUN, "etcd1", original=True),)):
+        there = set_aside(replace(back, run_dirs=run_dirs)) if run_dirs else back
         found = judged(survey(off(1), there, serving), "etcd1")
-        assert (found.remedy, found.cause and found.cause.code) == (Remedy.BLOCKED, "forgotten"), keeps
+        assert (found.remedy, found.cause and found.cause.code) == (Remedy.BLOCKED, "forgotten"), run_dirs
 
 
 def test_a_disk_from_before_a_reseed_is_disqualified_as_rolled_back() -> None:
@@ -188,12 +190,12 @@ def test_a_member_with_an_outdated_or_damaged_database_is_not_started(found: Log
 def test_a_member_added_after_a_reset_helps_to_prove_completeness() -> None:
     """etcd2 missed the reset of etcd1 and was added by a later repair, and now etcd1 is lost."""
     found = {n: log(n, [(2, 100), (NEW_TERM, 80)], voters=(1, 102, 3), removed=(2,)) for n in (102, 3)}
-    second = node(2, found[102], containers=DOWN, keeps=(kept(NEXT, "", "repair", original=True, finished=True),))
-    third = node(3, found[3], containers=DOWN, keeps=(kept(RUN, "etcd1", original=True, finished=True),))
+    second = node(2, found[102], containers=DOWN, run_dirs=(kept(NEXT, "", "repair", original=True, finished=True),))
+    third = node(3, found[3], containers=DOWN, run_dirs=(kept(RUN, "etcd1", original=True, finished=True),))
     choice = judged(survey(off(1), second, third), "etcd1").choice
     assert choice is not None
     assert (choice.proof, choice.may_miss) == (ProofKind.COMPLETE, ())
-    before = replace(second, keeps=(kept(RUN, "", "repair", original=True, finished=True),))
+    before = replace(second, run_dirs=(kept(RUN, "", "repair", original=True, finished=True),))
     choice = judged(survey(off(1), before, third), "etcd1").choice
     assert choice is not None and choice.may_miss, "what that very run had brought in before it had to reset"
 
@@ -202,16 +204,16 @@ def test_an_open_reset_that_moved_no_data_becomes_a_start_if_a_quorum_can_start(
     first, second = (
         node(n, log(n, [(2, 20)]), containers=(replace(make_container(n, 3), state="exited"),)) for n in (1, 2)
     )
-    nodes = replace(first, keeps=(kept(RUN, "etcd3"),)), second
+    nodes = replace(first, run_dirs=(kept(RUN, "etcd3"),)), second
     seen, wish = survey(*nodes, off(3)), RecoverOptions(frozenset({"etcd3"}))
     plan = make_plan(seen, diagnose(seen, wish), wish, run=NEXT, started="2026-01-02T00:00:00Z")
-    pins = {step.pin.kind for part in plan.stages for step in part.steps if isinstance(step, OpenRun)}
-    assert pins == {"repair"} and plan.remedy is Remedy.START
+    manifests = {step.manifest.kind for part in plan.stages for step in part.steps if isinstance(step, OpenRun)}
+    assert manifests == {"repair"} and plan.remedy is Remedy.START
 
 
 def test_finishing_a_run_is_not_advised_if_its_survivor_is_dead_or_no_wal_is_left() -> None:
-    keeps = (kept(RUN, "etcd1"),)
-    whole, bare = (node(2, each, containers=DOWN, keeps=keeps) for each in (log(2, [(2, 20)]), None))
+    run_dirs = (kept(RUN, "etcd1"),)
+    whole, bare = (node(2, each, containers=DOWN, run_dirs=run_dirs) for each in (log(2, [(2, 20)]), None))
     for left, dead, finishes in ((whole, (), True), (whole, ("etcd1",), False), (bare, (), False)):
         [told] = [found for found in judged(survey(off(1), left), *dead).findings if found.code == "run-open"]
         assert ("finishes it" in told.advice) is finishes
@@ -219,9 +221,9 @@ def test_finishing_a_run_is_not_advised_if_its_survivor_is_dead_or_no_wal_is_lef
 
 def test_staged_data_is_installed_by_hand_if_the_survivor_is_dead() -> None:
     """A separate WAL directory needs two moves, which the advice describes in words."""
-    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", method="reseed")
-    ready = RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True, work=True, no_data=True)
-    there = node(2, None, containers=DOWN, keeps=(ready,))
+    manifest = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset", method="reseed")
+    ready = RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", manifest, containers=True, work=True, no_data=True)
+    there = node(2, None, containers=DOWN, run_dirs=(ready,))
     assert there.data is not None
     apart = replace(there, data=replace(there.data, wal="/wal"))
     for each, said in (

@@ -19,7 +19,7 @@ from fleetrecover.facts import RESTORE, EtcdStatus, Problem, RunDir, RunManifest
 from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions, RestorePlanner
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
-from tests.fakes.restore import NEIGHBOURS, broken
+from tests.fakes.restore import DEPENDENTS, broken
 from tests.planning.builders import plan_restore
 from tests.snapshots.files import snapshot
 
@@ -33,7 +33,7 @@ def test_a_restore_is_resumed_from_the_runs_copy_if_the_snapshot_file_is_gone(tm
     (kept / "snapshot.db").write_bytes(content)
     there = surveys.node(1)
     assert there.data is not None
-    there = replace(there, data=replace(there.data, keep_root=str(kept.parent)))
+    there = replace(there, data=replace(there.data, backup_root=str(kept.parent)))
     seen = surveys.survey(there)
     fleet = replace(seen.fleet, etcd=replace(seen.fleet.etcd, snapshots=str(tmp_path / "snapshots")))
     means = RestoreEnvironment(fleet, LocalTransport(), SimpleNamespace(note=lambda _: None), lambda *_: None)
@@ -71,7 +71,7 @@ def test_a_restore_is_finished_even_if_a_host_declared_dead_has_returned() -> No
     fleet.do(fleet.plan(("n3",)).steps)
     assert all(fleet.node(name).serving for name in ("n1", "n2"))
     fleet.node("n3").accessible = True
-    fleet.states["n3"], fleet.running["n3"] = RestoreState(), set(NEIGHBOURS)
+    fleet.states["n3"], fleet.running["n3"] = RestoreState(), set(DEPENDENTS)
     told = []
     for dead in ((), ("n3",)):
         try:
@@ -98,8 +98,8 @@ def test_a_name_is_resolved_again_until_the_open_restore_has_moved_data(
     if not is_stored:
         (tmp_path / "snapshots/nightly").unlink()
     run_dir = RunDir(run, "/k", RunManifest(run, "prod", "etcd1", "2026-01-01T00:00:00Z", RESTORE))
-    there = surveys.node(1, keeps=(run_dir,), containers=(surveys.container(state="exited"),))
-    seen = surveys.survey(replace(there, data=replace(there.data, keep_root=str(tmp_path / "etcd.fleetrecover"))))
+    there = surveys.node(1, run_dirs=(run_dir,), containers=(surveys.container(state="exited"),))
+    seen = surveys.survey(replace(there, data=replace(there.data, backup_root=str(tmp_path / "etcd.fleetrecover"))))
     fleet = replace(seen.fleet, etcd=replace(seen.fleet.etcd, snapshots=str(tmp_path / "snapshots")))
     note = {"snapshot": "nightly", "identity": begun[-32:].hex(), "size": len(begun)}
     states = {"etcd1": RestoreState(note, frozenset({"snapshot.db", *parts}))}

@@ -43,7 +43,7 @@ class World:
 
     def run_stages_despite_failures(self, stages: Any) -> dict[str, Any]:
         for part in stages:
-            self.done += [type(step).__name__ for step in part.steps]
+            self.done += [step.code for step in part.steps]
             self.fleet.do(part.steps)
         return self.failed
 
@@ -83,7 +83,7 @@ def with_kept(survey: Survey, data: KeptData) -> Survey:
     def one(node: Any) -> Any:
         if node.name != "n1":
             return node
-        return replace(node, keeps=tuple(replace(keep, kept=(data,)) for keep in node.run_dirs))
+        return replace(node, run_dirs=tuple(replace(keep, kept=(data,)) for keep in node.run_dirs))
 
     return replace(survey, nodes=tuple(one(node) for node in survey.nodes))
 
@@ -134,7 +134,7 @@ def test_clean_of_an_unreadable_backup_needs_accept_loss_unknown(world: World) -
 
 
 def test_clean_is_refused_if_the_backups_change_during_the_prompt(world: World) -> None:
-    world.meanwhile = world.fleet.nodes[1].keeps.clear
+    world.meanwhile = world.fleet.nodes[1].run_dirs.clear
     with pytest.raises(Refused, match="changed"):
         cleanup.delete_run_backups(world.env, RUN)
     assert world.done == []
@@ -151,8 +151,8 @@ def test_undo_rolls_a_run_back_and_a_second_undo_does_nothing(world: World) -> N
 
 def test_undo_reports_a_container_that_it_cannot_restore(world: World) -> None:
     """The run recorded and removed a joining container of an earlier run."""
-    [keep] = [node.keeps[RUN] for node in world.fleet.nodes if node.name == "n2"]
-    world.fleet.node("n2").keeps[RUN] = replace(keep, names={**keep.names, "joined": "etcd"})
+    [keep] = [node.run_dirs[RUN] for node in world.fleet.nodes if node.name == "n2"]
+    world.fleet.node("n2").run_dirs[RUN] = replace(keep, names={**keep.names, "joined": "etcd"})
     assert undo.undo_run(world.env, RUN).notes == (
         "n2: container etcd no longer exists and cannot be restored. Its definition is in the run's containers.json",
     )
@@ -161,7 +161,7 @@ def test_undo_reports_a_container_that_it_cannot_restore(world: World) -> None:
 def test_undo_with_an_unreachable_survivor_needs_accept_loss_unknown(world: World) -> None:
     """The writes since the run are on that node and cannot be counted."""
     for node in world.fleet.nodes[1:]:
-        node.keeps[RUN] = replace(node.keeps[RUN], no_data=True)
+        node.run_dirs[RUN] = replace(node.run_dirs[RUN], no_data=True)
     world.fleet.node("n1").accessible = False
     before = picture(world.fleet)
     with pytest.raises(Refused, match="cannot tell what clients have written") as told:

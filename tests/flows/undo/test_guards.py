@@ -109,7 +109,7 @@ def test_a_cluster_that_was_available_gets_longer_and_must_come_back(monkeypatch
 def test_later_runs_are_undone_latest_first_unless_they_are_undone_already(monkeypatch):
     run_dirs = tuple(RunDir(run, f"/k/{run}", None, undone=run == "r3") for run in ("r1", "r2", "r3", "r4"))
     monkeypatch.setattr(flow, "list_continuation_runs", lambda *_: ["r2", "r3", "r4"])
-    assert flow._list_later_runs(survey(node(1, keeps=run_dirs)), "r1") == ["r4", "r2"]
+    assert flow._list_later_runs(survey(node(1, run_dirs=run_dirs)), "r1") == ["r4", "r2"]
 
 
 @pytest.mark.parametrize(
@@ -118,7 +118,7 @@ def test_later_runs_are_undone_latest_first_unless_they_are_undone_already(monke
 )
 def test_an_undo_checks_the_members_that_it_has_changed(monkeypatch, only, changes_members, fails):
     left = container(id="made", name="made", labels={RUN_LABEL: "r1", ROLE_LABEL: Role.MEMBER.value})
-    seen = survey(node(1, containers=(left,), keeps=(RunDir("r1", "/k/r1", None),)), node(2))
+    seen = survey(node(1, containers=(left,), run_dirs=(RunDir("r1", "/k/r1", None),)), node(2))
     monkeypatch.setattr(flow, "take_survey", lambda *_, **__: seen)
     plan, env = plan_on("etcd1", changes_members=changes_members), flow.UndoEnvironment(None, None, None, None)
     with pytest.raises(CheckFailed, match="still exists") if fails else nullcontext():

@@ -10,7 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.agreement import require_plan_still_holds
-from fleetrecover.steps import OpenRun, StopNeighbours, build_stage
+from fleetrecover.steps import OpenRun, StopDependents, build_stage
 from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import planned
@@ -93,7 +93,7 @@ def test_a_dependent_that_still_runs_is_not_taken_for_a_restarted_etcd(fleet: Fa
     plan, choice = look(fleet)
     fence(fleet, plan)
     fresh, judged = look(fleet)
-    stop = StopNeighbours("n1", "/var/lib/etcd.fleetrecover", plan.run, ("etcd-rolling-snapshots",))
+    stop = StopDependents("n1", "/var/lib/etcd.fleetrecover", plan.run, ("etcd-rolling-snapshots",))
     again = replace(fresh, stages=(replace(plan.find_stage("fence"), lanes=((stop,),)), *fresh.stages))
     assert require_plan_still_holds(plan, choice, again, judged) is again
 

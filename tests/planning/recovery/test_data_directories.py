@@ -39,7 +39,7 @@ def plan_of(survey: Survey, work: WorkDir | None = None) -> Plan:
 
 
 def kinds(plan: Plan, node: str = "n1") -> list[str]:
-    return [type(step).__name__ for step in plan.steps if step.node == node]
+    return [step.code for step in plan.steps if step.node == node]
 
 
 def test_too_little_space_is_refused_with_a_hint_to_use_a_work_directory() -> None:

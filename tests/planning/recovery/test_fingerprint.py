@@ -15,7 +15,7 @@ from fleetrecover.flows.recovery.flow import refuse_if_plan_changed
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import build_fingerprint_basis, describe_basis_changes, fingerprint
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, StartOriginal, Step
+from fleetrecover.steps import AddMember, BackUpData, KeepElsewhere, StartOriginal, Step
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish, planned
 from tests.planning.builders import (
@@ -160,7 +160,7 @@ def test_the_learner_flag_and_the_work_directory_are_part_of_the_fingerprint() -
         "additional steps: AddMember of n2 as a voter"
         in describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, other))[-1]
     )
-    keep = next(step for step in plan.steps if isinstance(step, KeepData))
+    keep = next(step for step in plan.steps if isinstance(step, BackUpData))
     places = [
         fingerprint(seen, altered(plan, keep, KeepElsewhere(keep.node, keep.paths, keep.data, work, 1)))
         for work in ("/a", "/b")
@@ -207,7 +207,7 @@ def test_a_directory_just_created_by_a_wiped_member_is_not_a_difference() -> Non
         make_plan(each, diagnose(each, RecoverOptions()), RecoverOptions(), run="r1", started="t")
         for each in (before, after)
     )
-    kept = [[step.node for step in plan.steps if isinstance(step, KeepData)] for plan in (first, second)]
+    kept = [[step.node for step in plan.steps if isinstance(step, BackUpData)] for plan in (first, second)]
     assert "n2" not in kept[0] and "n2" in kept[1]
     assert describe_basis_changes(build_fingerprint_basis(before, first), build_fingerprint_basis(after, second)) == ()
 
@@ -228,7 +228,7 @@ def test_only_the_facts_that_differ_are_reported() -> None:
         build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, replace(plan, survivor=None))
     ) == ("the survivor: was n1, is none",)
     keep = RunDir("r1", "/k/r1", RunManifest("r1", "fake", "n1", "", "reset"), original=True, booted=True)
-    begun = with_node(seen, "n1", keeps=(keep,))
+    begun = with_node(seen, "n1", run_dirs=(keep,))
     assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(begun, plan)) == (
         "n1: runs under way: was none, is r1 original booted",
     )

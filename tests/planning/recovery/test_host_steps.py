@@ -44,7 +44,7 @@ from tests.planning.builders import (
 )
 
 BROKEN = FakeFleet.broken(3, wiped=2).survey()
-PIN = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+MANIFEST = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
 
 
 def ours(role: str = "joining", state: str = "running", run: str = RUN, **more: Any) -> Container:
@@ -81,10 +81,10 @@ def third(*containers: Container, has_member: bool = False, **more: Any) -> tupl
 def test_existing_data_on_a_joiner_is_backed_up_first(
     state: str, data: bool, keep: dict[str, Any], part: str | None
 ) -> None:
-    seen, node = third(own_container(state), has_member=data, keeps=(RunDir(RUN, PATHS.root, PIN, **keep),))
+    seen, node = third(own_container(state), has_member=data, run_dirs=(RunDir(RUN, PATHS.root, MANIFEST, **keep),))
     steps = plan_joiner_preparation(plan_context(seen), node, seen.node("n1"))
-    assert [step.part for step in steps if isinstance(step, s.KeepData)] == ([part] if part else [])
-    assert [type(step) for step in steps if not isinstance(step, s.KeepData)] == [s.EnsureImage, s.CheckFiles]
+    assert [step.part for step in steps if isinstance(step, s.BackUpData)] == ([part] if part else [])
+    assert [type(step) for step in steps if not isinstance(step, s.BackUpData)] == [s.EnsureImage, s.CheckFiles]
 
 
 def test_a_joiner_needs_its_image_and_the_files_that_its_command_names() -> None:
@@ -135,12 +135,12 @@ def test_learner_support_is_decided_by_the_most_reliable_known_version(
     said: str, proven: str, stored: str, image: str, learns: bool
 ) -> None:
     chief = BROKEN.node("n1")
-    keep = RunDir(RUN, PATHS.root, PIN, proof=Proof(30, 7, 0, 1, CLUSTER, proven) if proven else None)
+    keep = RunDir(RUN, PATHS.root, MANIFEST, proof=Proof(30, 7, 0, 1, CLUSTER, proven) if proven else None)
     [there] = chief.containers
     chief = replace(
         chief,
         status=replace(status(1), version=said) if said else None,
-        keeps=(keep,),
+        run_dirs=(keep,),
         db=replace(database(9), cluster_version=stored),
         containers=(replace(there, image=f"etcd:{image}" if image == "latest" else f"etcd:v{image}"),),
     )
@@ -166,9 +166,7 @@ def test_a_learner_gets_its_original_container_before_it_is_promoted(
     seen, node = third(*containers, has_member=True)
     part = join_stage(plan_context(seen), node, seen.node("n1"), ClusterMember(3, "etcd-n3", (), True, "n3"))
     assert part is not None and part.essential == frozenset()
-    told = [
-        f"{type(step).__name__} {getattr(step, 'waits', getattr(step, 'name', ''))}".rstrip() for step in part.steps
-    ]
+    told = [f"{step.code} {getattr(step, 'waits', getattr(step, 'name', ''))}".rstrip() for step in part.steps]
     assert [each if each.startswith("Promote") else each.replace("Join etcd", "Join") for each in told] == steps
 
 
@@ -196,7 +194,7 @@ def test_a_joined_member_gets_its_original_container_or_keeps_the_joining_one(
 ) -> None:
     seen, node = third(*containers, has_member=True)
     part = switch_to_own_instances_stage(plan_context(seen), [(node, joins)], seen.node("n1"))
-    assert [type(step).__name__ for step in (part.steps if part else ())] == steps
+    assert [step.code for step in (part.steps if part else ())] == steps
 
 
 def test_a_joining_container_that_stays_is_reopened_with_its_own_spec() -> None:
@@ -225,7 +223,7 @@ def test_a_run_records_every_container_except_those_it_created() -> None:
     """A repair also records its isolated container, which it removes, while a reset reuses it."""
     there = (own_container(), ours(name="j"), ours("quarantine", name="q"), ours("joining", run=NEXT, name="x"))
     for fleet, more in ((BROKEN, ()), (degraded_fleet(3, 1).survey(), (f"quarantine of {RUN}",))):
-        seen = with_node(fleet, "n3", containers=there, keeps=())
+        seen = with_node(fleet, "n3", containers=there, run_dirs=())
         [opened] = plan_open_run(plan_context(seen), seen.node("n3"), "n1")
         assert isinstance(opened, s.OpenRun)
         assert {*opened.containers} == {own_container().id, f"joining of {NEXT}", *more}
@@ -237,15 +235,15 @@ def test_a_run_is_recorded_again_when_a_reset_resumes_with_another_survivor() ->
         (BROKEN, "n2", 1),
         (degraded_fleet(3, 1).survey(), "n2", 0),
     ):
-        keep = RunDir(RUN, PATHS.root, PIN, containers=True)
-        node = replace(seen.node("n3"), keeps=(keep,))
+        keep = RunDir(RUN, PATHS.root, MANIFEST, containers=True)
+        node = replace(seen.node("n3"), run_dirs=(keep,))
         assert len(plan_open_run(plan_context(seen), node, survivor)) == count
 
 
 def test_closing_a_stale_run_restores_no_restart_policy_on_its_joining_container() -> None:
-    pin = replace(PIN, run=NEXT)
-    stale = RunDir(NEXT, "/k", pin, finished=True, stale=True, policies={"joining of x": "always"})
-    seen, node = third(ours(run="x"), keeps=(stale,))
+    manifest = replace(MANIFEST, run=NEXT)
+    stale = RunDir(NEXT, "/k", manifest, finished=True, stale=True, policies={"joining of x": "always"})
+    seen, node = third(ours(run="x"), run_dirs=(stale,))
     assert [type(step) for step in plan_close_stale_runs(plan_context(seen), node)] == [s.CloseEarlier]
 
 
@@ -277,12 +275,12 @@ def test_a_rebuilt_container_does_not_get_the_originals_restart_policy_at_promot
     kept = RunDir(
         RUN,
         PATHS.root,
-        PIN,
+        MANIFEST,
         containers=True,
         policies={own_container().id: "always"},
         names={own_container().id: "etcd"},
     )
-    seen, node = third(replace(ASIDE, forced=True), ours("member"), has_member=True, keeps=(kept,))
+    seen, node = third(replace(ASIDE, forced=True), ours("member"), has_member=True, run_dirs=(kept,))
     part = promotion_stage(plan_context(seen), node, ClusterMember(3, "etcd-n3", (), True, "n3"), seen.node("n1"))
     assert part is not None and [type(step) for step in part.steps] == [s.Promote]
 
@@ -307,15 +305,13 @@ def test_the_original_container_is_started_unless_it_runs_with_its_name_and_rest
     kept = RunDir(
         RUN,
         PATHS.root,
-        PIN,
+        MANIFEST,
         containers=True,
         policies={own_container().id: "always"},
         names={own_container().id: "etcd"},
     )
-    seen, node = third(*containers, has_member=True, keeps=(kept,))
-    assert [
-        type(step).__name__ for step in plan_start_own_instance(plan_context(seen), node, waits_for="nothing")
-    ] == steps
+    seen, node = third(*containers, has_member=True, run_dirs=(kept,))
+    assert [step.code for step in plan_start_own_instance(plan_context(seen), node, waits_for="nothing")] == steps
 
 
 def test_a_running_rebuilt_container_is_awaited_until_it_is_healthy() -> None:
@@ -323,13 +319,13 @@ def test_a_running_rebuilt_container_is_awaited_until_it_is_healthy() -> None:
     kept = RunDir(
         RUN,
         PATHS.root,
-        PIN,
+        MANIFEST,
         containers=True,
         policies={own_container().id: "always"},
         names={own_container().id: "etcd"},
     )
     seen, node = third(
-        replace(ASIDE, forced=True), ours("member", restart_policy="always"), has_member=True, keeps=(kept,)
+        replace(ASIDE, forced=True), ours("member", restart_policy="always"), has_member=True, run_dirs=(kept,)
     )
     assert not node.is_healthy
     assert [type(step) for step in plan_start_own_instance(plan_context(seen), node)] == [s.StartRebuilt]
@@ -343,8 +339,8 @@ def test_discarded_data_gets_an_unused_directory_name() -> None:
         (("discarded-1",), "discarded-1-2"),
         (("discarded-1", "discarded-1-2"), "discarded-1-3"),
     ):
-        kept = RunDir(RUN, PATHS.root, PIN, discarded=taken)
-        assert unused_discard_dir_name(plan_context(BROKEN), replace(node, keeps=(kept,))) == part
+        kept = RunDir(RUN, PATHS.root, MANIFEST, discarded=taken)
+        assert unused_discard_dir_name(plan_context(BROKEN), replace(node, run_dirs=(kept,))) == part
 
 
 # --- the survivor ---
@@ -407,19 +403,19 @@ def test_without_learners_a_half_joined_member_rejoins_and_gets_its_original_con
     for node in seen.nodes:
         assert node.status is not None
         seen = with_node(seen, node.name, status=replace(node.status, version="3.3.15"))
-    kept = RunDir(RUN, PATHS.root, replace(PIN, kind="repair", survivor=""), containers=True, original=True)
+    kept = RunDir(RUN, PATHS.root, replace(MANIFEST, kind="repair", survivor=""), containers=True, original=True)
     kept = replace(kept, policies={own_container().id: "always"}, names={own_container().id: "etcd"})
-    half = {"status": None, "members": None, "keeps": (kept,), "containers": (ASIDE, ours(state="exited"))}
+    half = {"status": None, "members": None, "run_dirs": (kept,), "containers": (ASIDE, ours(state="exited"))}
     plan = plan_for_survey(with_node(seen, "n3", **half))
-    assert [type(step).__name__ for step in plan.steps if step.node == "n3"] == ["Join", "StartOriginal"]
+    assert [step.code for step in plan.steps if step.node == "n3"] == ["Join", "StartOriginal"]
 
 
 def test_a_member_joined_by_another_run_is_started_in_its_original_container() -> None:
     seen = degraded_fleet(3, 0).survey()
     left = replace(ASIDE, name=f"etcd.fleetrecover-{NEXT}")
-    half = {"status": None, "members": None, "keeps": (), "containers": (left, ours(state="exited", run=NEXT))}
+    half = {"status": None, "members": None, "run_dirs": (), "containers": (left, ours(state="exited", run=NEXT))}
     plan = plan_for_survey(with_node(seen, "n3", **half))
-    assert [type(step).__name__ for step in plan.steps if step.node == "n3"] == [
+    assert [step.code for step in plan.steps if step.node == "n3"] == [
         "OpenRun",
         "RemoveLeftover",
         "StartOriginal",
@@ -440,21 +436,23 @@ def test_a_host_whose_systemd_cannot_fence_etcd_is_unsupported() -> None:
 )
 def test_a_reset_resumes_the_open_run_unless_it_is_an_earlier_repair(kind: str, offered: str, run: str) -> None:
     plan = plan_for_survey(
-        with_node(BROKEN, "n1", keeps=(RunDir(RUN, PATHS.root, replace(PIN, kind=kind)),)), run=offered
+        with_node(BROKEN, "n1", run_dirs=(RunDir(RUN, PATHS.root, replace(MANIFEST, kind=kind)),)), run=offered
     )
     assert (plan.run, plan.resumed) == (run, run == RUN)
 
 
 def test_until_data_is_moved_the_best_wal_overrides_the_recorded_survivor() -> None:
     assert (
-        plan_for_survey(with_node(BROKEN, "n1", keeps=(RunDir(RUN, PATHS.root, replace(PIN, survivor="n2")),))).survivor
+        plan_for_survey(
+            with_node(BROKEN, "n1", run_dirs=(RunDir(RUN, PATHS.root, replace(MANIFEST, survivor="n2")),))
+        ).survivor
         == "n1"
     )
 
 
 def test_a_reset_that_only_needs_closing_still_names_its_survivor() -> None:
     seen = with_node(
-        healthy_survey(), "n1", keeps=(RunDir(NEXT, f"/k/{NEXT}", replace(PIN, run=NEXT), containers=True),)
+        healthy_survey(), "n1", run_dirs=(RunDir(NEXT, f"/k/{NEXT}", replace(MANIFEST, run=NEXT), containers=True),)
     )
     assert plan_for_survey(seen).survivor == "n1"
 
@@ -493,10 +491,14 @@ def test_only_the_survivor_needs_space_for_a_copy() -> None:
 
 
 def test_a_voter_that_the_survivor_needs_for_quorum_joins_before_any_member_is_added() -> None:
-    keep = RunDir(RUN, PATHS.root, PIN, containers=True, original=True, proof=Proof(20, 1, -1, 1, CLUSTER, "3.3.25"))
+    keep = RunDir(
+        RUN, PATHS.root, MANIFEST, containers=True, original=True, proof=Proof(20, 1, -1, 1, CLUSTER, "3.3.25")
+    )
     found = make_log(1, 3, 9)
     grown = replace(found.configuration, voters=frozenset({1, 3}))
-    seen = with_node(BROKEN, "n1", keeps=(keep,), log=replace(found, configuration=grown, configuration_at_end=grown))
+    seen = with_node(
+        BROKEN, "n1", run_dirs=(keep,), log=replace(found, configuration=grown, configuration_at_end=grown)
+    )
     assert plan_for_survey(seen).joins == ("n3", "n2")
 
 

@@ -17,17 +17,19 @@ from fleetrecover.planning.recovery.join import (
     plan_learner_container_switch,
     switch_to_own_instances_stage,
 )
-from fleetrecover.steps import AddMember, Join, KeepData, Promote, RestorePolicy, StartOriginal
+from fleetrecover.steps import AddMember, BackUpData, Join, Promote, RestorePolicy, StartOriginal
 from tests.fakes.nodes import FakeFleet, make_container
 from tests.fakes.recovery import planned
 from tests.planning.builders import run_until, stopped_survey, with_node
 
 
-def joining(*containers: Container, seats: tuple[ClusterMember, ...] = ()) -> tuple[PlanContext, NodeFacts, NodeFacts]:
+def joining(
+    *containers: Container, members: tuple[ClusterMember, ...] = ()
+) -> tuple[PlanContext, NodeFacts, NodeFacts]:
     """Return the context of run r1, the joiner n2 with these containers, and the member n1 that it joins."""
     seen, found = (
         with_node(stopped_survey(), "n2", containers=containers),
-        Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, seats, ()),
+        Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, members, ()),
     )
     return (
         PlanContext.from_diagnosis(
@@ -48,7 +50,7 @@ def ours(role: Role, number: int = 2) -> Container:
 def test_a_joiners_data_is_backed_up_unless_it_keeps_its_data_as_a_voter(seated: bool) -> None:
     ctx, joiner, chief = joining(make_container(2, 3))
     assert (
-        any(isinstance(step, KeepData) for step in plan_joiner_preparation(ctx, joiner, chief, retains_data=seated))
+        any(isinstance(step, BackUpData) for step in plan_joiner_preparation(ctx, joiner, chief, retains_data=seated))
         is not seated
     )
 
@@ -58,7 +60,7 @@ def test_a_joiner_uses_a_members_peer_address_only_if_that_member_is_on_its_host
     host: str | None, address: str
 ) -> None:
     ctx, joiner, _ = joining(
-        ours(Role.JOINING, 8), seats=(ClusterMember(8, "", ("https://10.0.0.8:2380",), True, host),)
+        ours(Role.JOINING, 8), members=(ClusterMember(8, "", ("https://10.0.0.8:2380",), True, host),)
     )
     assert choose_peer_address(ctx.survey, ctx.members, joiner) == address
 

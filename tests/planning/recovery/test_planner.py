@@ -55,7 +55,7 @@ def steps_of(plan: Plan, kind: type[s.Step]) -> list[s.Step]:
 def test_a_reset_outside_an_isolated_container_is_rejected() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     plan, known = plan_for_fleet(fleet), fleet.survey().fleet
-    [good] = [step for step in plan.steps if isinstance(step, s.Quarantine)]
+    [good] = [step for step in plan.steps if isinstance(step, s.ResetInIsolation)]
     check_plan_invariants(known, plan)
     own = require_container_spec(good.spec)
     for spec in (replace(own, network="host"), replace(own, restart="always")):
@@ -71,7 +71,9 @@ def test_a_copy_before_the_backup_is_rejected() -> None:
     plan, known = plan_for_fleet(fleet), fleet.survey().fleet
     bare = [
         s.Stage(
-            part.name, part.title, tuple(tuple(x for x in lane if not isinstance(x, s.KeepData)) for lane in part.lanes)
+            part.name,
+            part.title,
+            tuple(tuple(x for x in lane if not isinstance(x, s.BackUpData)) for lane in part.lanes),
         )
         for part in plan.stages
     ]
@@ -95,10 +97,10 @@ def test_a_joining_container_with_force_new_cluster_is_rejected() -> None:
 def test_only_the_survivor_whose_copy_is_in_place_is_left_unfenced() -> None:
     """Every other node is fenced, even if its data looks like a verified copy from this run."""
     fleet = FakeFleet.broken(3, wiped=1)
-    pin = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    manifest = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     for node in fleet.nodes[:2]:
         proof = Proof(30, 7, 0, node.number, CLUSTER, "3.4.23")
-        node.keeps[RUN] = RunDir(RUN, PATHS.root, pin, containers=True, original=True, proof=proof)
+        node.run_dirs[RUN] = RunDir(RUN, PATHS.root, manifest, containers=True, original=True, proof=proof)
         node.kept = node.data
     fenced = {step.node for step in plan_for_fleet(fleet).steps if isinstance(step, s.Fence)}
     assert fenced == {"n2", "n3"}
@@ -109,10 +111,10 @@ def test_an_unfinished_copy_does_not_count_as_installed(part: str) -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     proof = Proof(30, 7, 0, 1, CLUSTER, "3.4.23")
     keep = RunDir(RUN, PATHS.root, None, original=True, proof=proof)
-    seen = with_node(fleet.survey(), "n1", keeps=(keep,))
+    seen = with_node(fleet.survey(), "n1", run_dirs=(keep,))
     assert is_reset_copy_installed(seen.node("n1"), RUN)
     more: dict[str, Any] = {part: True}
-    assert not is_reset_copy_installed(with_node(seen, "n1", keeps=(replace(keep, **more),)).node("n1"), RUN)
+    assert not is_reset_copy_installed(with_node(seen, "n1", run_dirs=(replace(keep, **more),)).node("n1"), RUN)
 
 
 def test_only_this_runs_isolated_containers_are_removed_before_the_copy() -> None:
@@ -125,11 +127,11 @@ def test_only_this_runs_isolated_containers_are_removed_before_the_copy() -> Non
         labels = {RUN_LABEL: run, ROLE_LABEL: role.value}
         return replace(own, id=name, name=name, labels=labels, restart_policy="no")
 
-    made_before = [("old-name", Role.QUARANTINE, RUN), ("stands", Role.MEMBER, RUN), ("other", Role.QUARANTINE, NEXT)]
+    made_before = [("old-name", Role.ISOLATED, RUN), ("stands", Role.MEMBER, RUN), ("other", Role.ISOLATED, NEXT)]
     fleet.nodes[0].others = [ours(*each) for each in made_before]
     [copy] = steps_of(plan_for_fleet(fleet), s.CopyData)
     assert isinstance(copy, s.CopyData)
-    assert copy.quarantine == (PATHS.isolated_container_name("etcd"), "old-name")
+    assert copy.isolated_containers == (PATHS.isolated_container_name("etcd"), "old-name")
 
 
 def test_temporary_containers_of_an_earlier_run_are_leftovers() -> None:
@@ -138,10 +140,10 @@ def test_temporary_containers_of_an_earlier_run_are_leftovers() -> None:
     assert own is not None
     made = [
         (Role.JOINING, NEXT),
-        (Role.QUARANTINE, NEXT),
+        (Role.ISOLATED, NEXT),
         (Role.MEMBER, NEXT),
         (Role.JOINING, RUN),
-        (Role.QUARANTINE, "trial-1"),
+        (Role.ISOLATED, "trial-1"),
     ]
     there = tuple(
         replace(own, id=str(n), labels={RUN_LABEL: run, ROLE_LABEL: role.value}) for n, (role, run) in enumerate(made)
@@ -212,7 +214,7 @@ def test_a_joiner_is_reopened_with_its_own_command_and_not_that_of_a_leftover_co
     old = replace(require_container_spec(own.spec), command=("etcd", "--listen-client-urls=http://10.0.0.2:4001"))
     left = replace(own, id="left", labels=labels, spec=old)
     fleet.nodes[1].container, fleet.nodes[1].others = None, [left]
-    fleet.nodes[1].keeps[NEXT] = RunDir(NEXT, "/k", RunManifest(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset"))
+    fleet.nodes[1].run_dirs[NEXT] = RunDir(NEXT, "/k", RunManifest(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset"))
     seen = fleet.survey()
     part = switch_to_own_instances_stage(plan_context(seen), [(seen.node("n2"), True)], seen.node("n1"))
     assert part is not None
@@ -226,10 +228,10 @@ def test_a_joiner_is_reopened_with_its_own_command_and_not_that_of_a_leftover_co
 def test_closing_a_stale_run_restores_a_restart_policy_only_if_it_changed() -> None:
     seen = FakeFleet.broken(1).survey()
     [own] = seen.nodes[0].containers
-    pin = RunManifest(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    manifest = RunManifest(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     for policy, steps in (("always", [s.CloseEarlier]), ("no", [s.RestorePolicy, s.CloseEarlier])):
-        keep = RunDir(NEXT, "/k", pin, finished=True, stale=True, policies={own.id: "always"})
-        node = replace(seen.nodes[0], keeps=(keep,), containers=(replace(own, restart_policy=policy),))
+        keep = RunDir(NEXT, "/k", manifest, finished=True, stale=True, policies={own.id: "always"})
+        node = replace(seen.nodes[0], run_dirs=(keep,), containers=(replace(own, restart_policy=policy),))
         assert [type(step) for step in plan_close_stale_runs(plan_context(replace(seen, nodes=(node,))), node)] == steps
 
 
@@ -238,7 +240,7 @@ def test_data_that_was_moved_to_a_backup_is_not_voter_data_to_start_on() -> None
     there = fleet.survey()
     data = there.node("n2").data
     assert data is not None
-    pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).members if seat.host == "n2")}
+    pending = {"n2": next(member for member in diagnose(there, RecoverOptions()).members if member.host == "n2")}
     moved = with_node(there, "n2", data=replace(data, has_member=False))
     assert holds_voter_data(plan_context(there), there.node("n2"), pending)
     assert not holds_voter_data(plan_context(there), moved.node("n2"), pending)
@@ -246,7 +248,7 @@ def test_data_that_was_moved_to_a_backup_is_not_voter_data_to_start_on() -> None
 
 def test_a_pending_voter_is_started_only_on_its_own_data() -> None:
     there = FakeFleet.broken(3).survey()
-    pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).members if seat.host == "n2")}
+    pending = {"n2": next(member for member in diagnose(there, RecoverOptions()).members if member.host == "n2")}
     assert not holds_voter_data(plan_context(there), replace(there.node("n2"), log=make_log(3, 3, 18)), pending)
     assert not holds_voter_data(plan_context(there), there.node("n3"), pending)
 
@@ -279,13 +281,13 @@ def test_a_reset_resumes_from_the_state_of_its_run_directory(
 ) -> None:
     """Data that appeared on the survivor after the backup is backed up too."""
     seen = FakeFleet.broken(3, wiped=2).survey()
-    pin = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    manifest = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     node = seen.node("n1")
     assert node.data is not None
-    kept = RunDir(RUN, PATHS.root, pin, containers=True, **keep)
-    node = replace(node, keeps=(kept,), data=replace(node.data, has_member=there))
+    kept = RunDir(RUN, PATHS.root, manifest, containers=True, **keep)
+    node = replace(node, run_dirs=(kept,), data=replace(node.data, has_member=there))
     left = reset_steps(plan_context(seen), node, kept, PATHS, DATA)
-    told = [f"{type(step).__name__} {getattr(step, 'part', '')}".rstrip() for step in left]
+    told = [f"{step.code} {getattr(step, 'part', '')}".rstrip() for step in left]
     assert told == [each for each in steps if there or not each.startswith("KeepData") or not keep]
 
 
@@ -301,23 +303,23 @@ def test_a_resumed_run_keeps_its_recorded_method_and_stays_a_reset_once_data_was
     ):
         under_way = UnderWay(run, "n1", kind, pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reseed")
         found = replace(there, open_run=under_way)
-        pin = build_recovery_manifest(
+        manifest = build_recovery_manifest(
             PlanContext.from_diagnosis(
                 survey=seen, run=RUN, started="", tool="", diagnosis=found, options=RecoverOptions()
             ),
             "n1",
         )
-        assert (pin.kind, pin.method) == kept
+        assert (manifest.kind, manifest.method) == kept
 
 
 def test_a_run_is_closed_on_the_hosts_where_it_is_or_will_be_open() -> None:
     seen = FakeFleet.broken(3).survey()
-    pin = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
-    opens = s.OpenRun("n1", PATHS, DATA, pin, ())
+    manifest = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
+    opens = s.OpenRun("n1", PATHS, DATA, manifest, ())
     stages = [None, s.build_stage("fence", "", [[opens], [s.Fence("n2", PATHS, DATA, ())]])]
     assert [needs_run_closed(plan_context(seen), node, stages) for node in seen.nodes] == [True, False, False]
     for finished in (False, True):
-        begun = replace(seen.node("n2"), keeps=(RunDir(RUN, PATHS.root, pin, finished=finished),))
+        begun = replace(seen.node("n2"), run_dirs=(RunDir(RUN, PATHS.root, manifest, finished=finished),))
         assert needs_run_closed(plan_context(seen), begun, stages) is not finished
 
 
@@ -359,14 +361,14 @@ def test_a_rebuilt_container_always_gets_a_restart_policy(had: str, gets: str) -
 def test_a_reset_after_an_open_repair_gets_a_new_run_id() -> None:
     """Separate IDs let each run be undone as the kind of run that it was."""
     fleet = FakeFleet.broken(3, wiped=1)
-    pin = RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
+    manifest = RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", Remedy.REPAIR.value)
     for node in fleet.nodes:
-        node.keeps[RUN] = RunDir(RUN, PATHS.root, pin, containers=True)
+        node.run_dirs[RUN] = RunDir(RUN, PATHS.root, manifest, containers=True)
     seen = fleet.survey()
     plan = plan_for_survey(seen, RecoverOptions(survivor="n1"), NEXT)
     assert (plan.run, plan.remedy, plan.resumed) == (NEXT, Remedy.RESET, False)
     assert {step.node for step in plan.steps if isinstance(step, s.CloseEarlier)} == {"n1", "n2", "n3"}
-    assert {step.pin.kind for step in plan.steps if isinstance(step, s.OpenRun)} == {Remedy.RESET.value}
+    assert {step.manifest.kind for step in plan.steps if isinstance(step, s.OpenRun)} == {Remedy.RESET.value}
 
 
 # --- replacing several members ---
@@ -399,7 +401,7 @@ def test_a_failed_preparation_blocks_only_its_own_node() -> None:
 def test_dead_and_wiped_members_are_removed_together() -> None:
     fleet = degraded_fleet(5, 2, gone=1)
     plan = plan_for_fleet(fleet, RecoverOptions(dead=frozenset({"n5"})))
-    kinds = [(type(step).__name__, step.node) for step in plan.steps if isinstance(step, s.RemoveMember | s.AddMember)]
+    kinds = [(step.code, step.node) for step in plan.steps if isinstance(step, s.RemoveMember | s.AddMember)]
     assert [kind for kind, _ in kinds] == ["RemoveMember", "RemoveMember", "AddMember"]
     assert plan.joins == ("n4",)
 
@@ -476,19 +478,19 @@ def test_a_joining_container_counts_as_the_original_if_the_node_has_no_other() -
 # --- restart policies ---
 
 
-def policy_of(*keeps: RunDir, **container: object) -> str:
+def policy_of(*run_dirs: RunDir, **container: object) -> str:
     fleet = FakeFleet.broken(1)
     node = fleet.node("n1")
     assert node.container is not None
     node.container = replace(node.container, **container)  # type: ignore[arg-type]
-    node.keeps = {keep.run: keep for keep in keeps}
+    node.run_dirs = {keep.run: keep for keep in run_dirs}
     seen = fleet.survey().node("n1")
     return original_restart_policy(seen, seen.containers[0])
 
 
 def kept(run: str, policy: str, **more: object) -> RunDir:
-    pin = RunManifest(run, "fake", "", "2026-01-01T00:00:00Z", "reset")
-    return replace(RunDir(run, f"/d/{run}", pin, containers=True, policies={"own1": policy}), **more)  # type: ignore[arg-type]
+    manifest = RunManifest(run, "fake", "", "2026-01-01T00:00:00Z", "reset")
+    return replace(RunDir(run, f"/d/{run}", manifest, containers=True, policies={"own1": policy}), **more)  # type: ignore[arg-type]
 
 
 def test_the_restart_policy_recorded_by_a_closed_run_is_ignored() -> None:
@@ -514,8 +516,8 @@ def test_a_stale_runs_restart_policy_is_restored_before_the_run_is_closed() -> N
     closed = RunDir(
         RUN, PATHS.root, RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset"), policies={"own1": "always"}
     )
-    node.keeps[RUN] = closed
-    fleet.node("n2").keeps[RUN] = replace(closed, finished=True)
+    node.run_dirs[RUN] = closed
+    fleet.node("n2").run_dirs[RUN] = replace(closed, finished=True)
     seen = mark_stale_runs_finished(fleet.survey(), RecoverOptions())
     plan = plan_for_survey(seen, run=NEXT)
     mine = [step for step in plan.steps if step.node == "n1"]

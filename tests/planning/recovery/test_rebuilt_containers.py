@@ -47,7 +47,7 @@ def test_a_container_rebuilt_without_the_force_flag_gets_its_restart_policy_back
         containers=True,
         names={"forced": "etcd"},
     )
-    one = replace(one, containers=(kept, rebuilt), keeps=(replace(keep, policies={"forced": "always"}),))
+    one = replace(one, containers=(kept, rebuilt), run_dirs=(replace(keep, policies={"forced": "always"}),))
     if state == "exited":
         one = replace(one, status=None, members=None)
     seen = replace(seen, nodes=(one, *seen.nodes[1:]))
@@ -72,7 +72,7 @@ def test_a_joining_container_on_unusable_data_is_removed_before_the_member_is_ad
     plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run=run, started="")
     assert plan is not None
     kinds = [type(step) for step in plan.steps if step.node == "n3"]
-    assert kinds.index(s.RemoveLeftover) < kinds.index(s.KeepData) < kinds.index(s.AddMember)
+    assert kinds.index(s.RemoveLeftover) < kinds.index(s.BackUpData) < kinds.index(s.AddMember)
 
 
 def test_a_member_with_a_leftover_joining_container_is_started_only_once() -> None:

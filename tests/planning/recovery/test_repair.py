@@ -51,7 +51,7 @@ def told(seen: Survey, wish: RecoverOptions | None = None) -> list[str]:
         step for step in plan_for_survey(seen, wish, NEXT).steps if not isinstance(step, s.EnsureImage | s.CheckFiles)
     ]
     more = [next(filter(None, (getattr(step, name, "") for name in NAMED)), "") for step in steps]
-    return [f"{type(step).__name__} {step.node} {what}".rstrip() for step, what in zip(steps, more, strict=True)]
+    return [f"{step.code} {step.node} {what}".rstrip() for step, what in zip(steps, more, strict=True)]
 
 
 def ours(state: str = "running", run: str = NEXT, **more: Any) -> Container:
@@ -66,9 +66,9 @@ BARE: dict[str, Any] = {**NO_STATUS, "log": None, "data": replace(healthy_survey
 
 def its(**parts: Any) -> dict[str, Any]:
     """Return the facts of a host on which the current run has a directory."""
-    pin = RunManifest(NEXT, "fake", "", "2026-01-02T00:00:00Z", "repair")
-    keep = RunDir(NEXT, f"/k/{NEXT}", pin, containers=True, policies={"own3": "always"}, names={"own3": "etcd"})
-    return {"keeps": (replace(keep, **parts),)}
+    manifest = RunManifest(NEXT, "fake", "", "2026-01-02T00:00:00Z", "repair")
+    keep = RunDir(NEXT, f"/k/{NEXT}", manifest, containers=True, policies={"own3": "always"}, names={"own3": "etcd"})
+    return {"run_dirs": (replace(keep, **parts),)}
 
 
 NAMES = RunManifest(NEXT, "fake", "", "2026-01-02T00:00:00Z", "repair", names_only=True)
@@ -180,12 +180,12 @@ PANICS = ["OpenRun n1", "Fence n3", "KeepData n3", "RemoveMember n1 its etcd fai
             id="an earlier run's beside what this one has made, without an own one",
         ),
         pytest.param(
-            its(pin=NAMES) | {"containers": (own_container("running", name="x"),)},
+            its(manifest=NAMES) | {"containers": (own_container("running", name="x"),)},
             ["GiveNameBack n3"],
             id="another name",
         ),
         pytest.param(
-            its(pin=NAMES) | {"containers": (own_container("running", name="x", restart_policy="no"),)},
+            its(manifest=NAMES) | {"containers": (own_container("running", name="x", restart_policy="no"),)},
             ["OpenRun n3", "GiveNameBack n3", "RestorePolicy n3 always"],
             id="another name and no policy, in a run that was to give names alone",
         ),
@@ -273,9 +273,9 @@ def test_a_peer_url_that_matches_no_host_is_corrected_only_on_the_survivor_of_a_
     """On any other member, the address may belong to a second network interface."""
     seen = listed(healthy_survey(), 1, peer_urls=("https://192.168.0.1:2380",))
     for kind, moves in (("reset", True), ("repair", False)):
-        pin = RunManifest(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", kind)
-        keep = RunDir(NEXT, f"/k/{NEXT}", pin, containers=True, original=True)
-        assert ("UpdateMember n1" in told(with_node(seen, "n1", keeps=(keep,)))) is moves
+        manifest = RunManifest(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", kind)
+        keep = RunDir(NEXT, f"/k/{NEXT}", manifest, containers=True, original=True)
+        assert ("UpdateMember n1" in told(with_node(seen, "n1", run_dirs=(keep,)))) is moves
 
 
 @pytest.mark.parametrize("version", ["3.2.21", "3.3.15", "3.4.3"])
@@ -362,7 +362,7 @@ UP, STOPPED = own_container("running"), own_container(id="o", name="old")
 
 
 @pytest.mark.parametrize(
-    ("containers", "healthy", "seat", "needed"),
+    ("containers", "healthy", "member", "needed"),
     [
         ((UP,), 1, {}, True),
         ((STOPPED, UP), 1, {}, True),
@@ -375,7 +375,7 @@ UP, STOPPED = own_container("running"), own_container(id="o", name="old")
     ids=["runs", "beside another", "a quorum is well", "stopped", "without network", "a learner", "never started"],
 )
 def test_a_running_voter_is_needed_for_quorum_while_too_few_others_are_healthy(
-    containers: tuple[Container, ...], healthy: int, seat: dict[str, Any], needed: bool
+    containers: tuple[Container, ...], healthy: int, member: dict[str, Any], needed: bool
 ) -> None:
     """A learner does not count towards the quorum of the three voters."""
     seen = with_node(listed(healthy_survey(4), 4, is_learner=True), "n4", status=None)
@@ -384,7 +384,7 @@ def test_a_running_voter_is_needed_for_quorum_while_too_few_others_are_healthy(
     ctx = PlanContext.from_diagnosis(survey=seen, run=NEXT, started="", tool="", diagnosis=found, options=wish)
     if healthy == 1:
         ctx.survey = with_node(seen, "n2", **NO_STATUS)
-    mine = replace(ClusterMember(3, "etcd-n3", (), False, "n3"), **seat)
+    mine = replace(ClusterMember(3, "etcd-n3", (), False, "n3"), **member)
     assert (why_needed_for_quorum(ctx, seen.node("n3"), mine) is not None) is needed
     assert why_needed_for_quorum(ctx, seen.node("n3"), None) is None
 
@@ -400,9 +400,9 @@ def test_refusing_to_remove_a_live_member_quotes_the_name_as_it_was_typed() -> N
         diagnosis=diagnose(seen, RecoverOptions()),
         options=RecoverOptions(spelt=words),
     )
-    seat = next(seat for seat in ctx.members if seat.host == "n2")
+    member = next(member for member in ctx.members if member.host == "n2")
     with pytest.raises(Refused) as refused:
-        remove_dead_member_step(ctx, seat, seen.node("n1"))
+        remove_dead_member_step(ctx, member, seen.node("n1"))
     assert refused.value.hint == "leave out --dead two"
 
 
@@ -411,8 +411,8 @@ def test_a_member_without_peer_urls_gets_its_ssh_address() -> None:
     ctx = PlanContext.from_diagnosis(
         survey=seen, run=NEXT, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), options=RecoverOptions()
     )
-    seats = tuple(replace(seat, peer_urls=(), host="n2") if seat.id == 2 else seat for seat in ctx.members)
-    ctx.members = seats
+    members = tuple(replace(member, peer_urls=(), host="n2") if member.id == 2 else member for member in ctx.members)
+    ctx.members = members
     assert choose_peer_address(ctx.survey, ctx.members, seen.node("n2")) == address(2)
 
 

@@ -11,7 +11,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest
-from fleetrecover.steps import AddMember, Adopt, CloseEarlier, Join, KeepData, Promote, Quarantine, Step
+from fleetrecover.steps import AddMember, BackUpData, CloseEarlier, InstallCopy, Join, Promote, ResetInIsolation, Step
 from tests.fakes.nodes import FakeFleet, make_log, voters_only
 from tests.fakes.recovery import (
     BY_SIZE,
@@ -62,7 +62,7 @@ def test_an_open_run_on_a_healthy_cluster_is_reported_and_only_needs_finishing()
     fleet = FakeFleet.broken(3, wiped=2)
     finish(fleet, RecoverOptions())
     for node in fleet.nodes:
-        node.keeps[RUN] = replace(node.keeps[RUN], finished=False)
+        node.run_dirs[RUN] = replace(node.run_dirs[RUN], finished=False)
     found = diagnose(fleet.survey(), RecoverOptions())
     assert (found.remedy, [each.code for each in found.findings]) == (Remedy.FINISH, ["run-open"])
 
@@ -80,7 +80,7 @@ def test_a_quorum_with_its_data_is_started_without_a_reset() -> None:
     _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert plan.remedy is Remedy.START
-    assert not any(type(step).__name__ == "CopyData" for step in plan.steps)
+    assert not any(step.code == "CopyData" for step in plan.steps)
     assert plan.notes[0] == "once there is quorum, n4, n5 are re-checked and repaired one member at a time"
 
 
@@ -94,7 +94,7 @@ def test_a_wiped_member_that_runs_is_fenced_before_the_others_are_started() -> N
     assert plan is not None
     assert plan.remedy is Remedy.START
     first, second = plan.stages[:2]
-    assert [(type(step).__name__, step.node) for step in first.steps] == [("OpenRun", "n5"), ("Fence", "n5")]
+    assert [(step.code, step.node) for step in first.steps] == [("OpenRun", "n5"), ("Fence", "n5")]
     assert first.essential == {"n5"}
     assert second.name == "start"
 
@@ -133,7 +133,7 @@ def test_losing_a_newly_added_voter_starts_a_new_run_from_the_current_data(versi
         "what was written since is kept, too"
     )
     assert len(chief.earlier) == 1
-    assert all(keep.finished for node in fleet.nodes if node.accessible for keep in node.keeps.values())
+    assert all(keep.finished for node in fleet.nodes if node.accessible for keep in node.run_dirs.values())
 
 
 def test_an_added_voter_that_has_not_started_joins_first() -> None:
@@ -142,7 +142,7 @@ def test_an_added_voter_that_has_not_started_joins_first() -> None:
     joiner = fleet.nodes[1]
     _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
-    kinds = [(type(step).__name__, step.node) for step in plan.steps]
+    kinds = [(step.code, step.node) for step in plan.steps]
     assert ("StartOriginal", "n1") not in kinds
     assert [step.node for step in plan.steps if isinstance(step, AddMember | Join)] == ["n2", "n3", "n3"]
     assert fleet.nodes[0].data is not None
@@ -150,7 +150,7 @@ def test_an_added_voter_that_has_not_started_joins_first() -> None:
     joiner.data = replace(make_log(102, 3, 5), configuration=both, configuration_at_end=both)
     _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
-    assert not [step for step in plan.steps if isinstance(step, KeepData) and step.node == "n2"]
+    assert not [step for step in plan.steps if isinstance(step, BackUpData) and step.node == "n2"]
     joiner.accessible = False
     found = diagnose(mark_stale_runs_finished(fleet.survey(), RecoverOptions()), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
@@ -166,7 +166,7 @@ def test_a_run_marked_finished_on_one_node_is_closed_on_all() -> None:
     labels = {RUN_LABEL: RUN, ROLE_LABEL: Role.JOINING.value}
     node.container = replace(node.container, labels=labels)
     for each, finished in zip(fleet.nodes, (True, False), strict=True):
-        each.keeps[RUN] = RunDir(
+        each.run_dirs[RUN] = RunDir(
             RUN, f"/d/{RUN}", RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset"), finished=finished
         )
     seen = fleet.survey()
@@ -186,17 +186,17 @@ def test_a_container_rebuilt_by_a_repair_is_the_original_for_a_later_reset() -> 
     assert node.container is not None
     labels = {RUN_LABEL: RUN, ROLE_LABEL: Role.MEMBER.value}
     node.container = replace(node.container, labels=labels)
-    node.keeps[RUN] = RunDir(
+    node.run_dirs[RUN] = RunDir(
         RUN, f"/d/{RUN}", RunManifest(RUN, "fake", "", "2026-01-01T00:00:00Z", "repair"), containers=True
     )
-    pin = RunManifest(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", "reset")
-    fleet.nodes[0].keeps[NEXT] = RunDir(NEXT, f"/d/{NEXT}", pin, containers=True, original=True)
+    manifest = RunManifest(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", "reset")
+    fleet.nodes[0].run_dirs[NEXT] = RunDir(NEXT, f"/d/{NEXT}", manifest, containers=True, original=True)
     seen = mark_stale_runs_finished(fleet.survey(), RecoverOptions()).node("n2")
     assert seen.original_container("etcd") == seen.containers[0]
     assert [keep.stale for keep in seen.run_dirs] == [True]
     # one that has begun since, or resets too, is not over
-    for later in (replace(pin, run=f"{NEXT}-since", kind="repair"), replace(pin, run=RUN)):
-        node.keeps[RUN] = replace(node.keeps[RUN], run=later.run, pin=later)
+    for later in (replace(manifest, run=f"{NEXT}-since", kind="repair"), replace(manifest, run=RUN)):
+        node.run_dirs[RUN] = replace(node.run_dirs[RUN], run=later.run, manifest=later)
         assert not mark_stale_runs_finished(fleet.survey(), RecoverOptions()).node("n2").run_dirs[0].stale
 
 
@@ -206,11 +206,11 @@ def test_a_verified_reset_is_not_repeated_on_resume() -> None:
         _, plan = planned(fleet, RecoverOptions())
         assert plan is not None
         steps = list(all_steps(plan))
-        done = next((at + 1 for at, step in enumerate(steps) if isinstance(step, Quarantine)), len(steps))
+        done = next((at + 1 for at, step in enumerate(steps) if isinstance(step, ResetInIsolation)), len(steps))
         fleet.do(steps[:done])
         if done < len(steps):
             break
     _, rest = planned(fleet, RecoverOptions())
-    assert rest is not None and isinstance(steps[done - 1], Quarantine)
+    assert rest is not None and isinstance(steps[done - 1], ResetInIsolation)
     left = [type(step) for step in rest.steps]
-    assert Adopt in left and Quarantine not in left
+    assert InstallCopy in left and ResetInIsolation not in left

@@ -37,8 +37,8 @@ RUN = "r20260101T000000Z-abcd"
 
 
 def keep(**more: object) -> RunDir:
-    pin = RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair")
-    return replace(RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin, containers=True), **more)  # type: ignore[arg-type]
+    manifest = RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair")
+    return replace(RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", manifest, containers=True), **more)  # type: ignore[arg-type]
 
 
 # --- a learner in its own container ---
@@ -80,14 +80,14 @@ def test_a_dead_name_given_to_an_open_run_is_recorded_with_its_member_id() -> No
     alive = [
         node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=members(1, 2, 9)) for n in (1, 2)
     ]
-    begun = survey(*(replace(each, keeps=(keep(),)) for each in alive))
+    begun = survey(*(replace(each, run_dirs=(keep(),)) for each in alive))
     wish = RecoverOptions(frozenset({"etcd9"}))
     found = diagnose(begun, wish)
     assert found.open_run is not None
     opened = [s for s in make_plan(begun, found, wish, run="r", started="").steps if isinstance(s, OpenRun)]
-    assert [step.pin.meant for step in opened] == [(("etcd9", "9"),)]
-    pin = replace(opened[0].pin, run=RUN)
-    noted = survey(*(replace(each, keeps=(keep(pin=pin),)) for each in alive))
+    assert [step.manifest.meant for step in opened] == [(("etcd9", "9"),)]
+    manifest = replace(opened[0].manifest, run=RUN)
+    noted = survey(*(replace(each, run_dirs=(keep(manifest=manifest),)) for each in alive))
     again = make_plan(noted, diagnose(noted, wish), wish, run="r", started="")
     assert not [step for step in again.steps if isinstance(step, OpenRun)], "once"
     other = RecoverOptions(frozenset({hex(2)[2:]}))
@@ -100,7 +100,7 @@ def test_a_dead_name_given_to_an_open_run_is_recorded_with_its_member_id() -> No
 def after(own: Container, **kept: object) -> NodeFacts:
     names = {own.id: "etcd"}
     recorded = keep(names=names, policies={own.id: "always"}, **kept)
-    return node(1, log(1, [(2, 20)]), containers=(own,), keeps=(recorded,))
+    return node(1, log(1, [(2, 20)]), containers=(own,), run_dirs=(recorded,))
 
 
 def test_undo_stops_a_container_that_the_run_started() -> None:
@@ -126,7 +126,7 @@ def test_undo_starts_a_container_with_the_force_flag_only_if_it_is_the_sole_vote
     def held(voters: tuple[int, ...], **more: object) -> list[str]:
         own = container("exited", name=f"etcd.fleetrecover-{RUN}", restart_policy="no", **{"forced": True, **more})
         recorded = keep(names={own.id: "etcd"}, policies={own.id: "always"}, ran=frozenset({own.id}))
-        seen = survey(node(1, log(1, [(2, 20)], voters=voters), containers=(own,), keeps=(recorded,)))
+        seen = survey(node(1, log(1, [(2, 20)], voters=voters), containers=(own,), run_dirs=(recorded,)))
         plan = u.make_undo_plan(seen, RUN)
         steps = [step for part in plan.stages for step in part.steps if isinstance(step, PutContainerBack)]
         assert [(step.start, step.restart_policy) for step in steps] == [
@@ -157,8 +157,8 @@ def test_a_joining_container_is_a_leftover_for_every_run_but_its_own() -> None:
 def test_a_member_whose_peer_url_another_serves_is_removed_if_every_disk_is_identified() -> None:
     listed = (*members(1, 2), replace(members(2)[0], id=7, name="etcd7"))
     one, two = (node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=listed) for n in (1, 2))
-    seats = seats_in(one, two)
-    assert [seat.id for seat in find_displaced_members(survey(one, two), seats)] == [7]
+    cluster_members = seats_in(one, two)
+    assert [member.id for member in find_displaced_members(survey(one, two), cluster_members)] == [7]
     found = diagnose(survey(one, two), RecoverOptions())
     [gone] = [each for each in found.findings if each.code == "member-gone"]
     assert (gone.waits, gone.advice) == (False, "`fleetrecover recover` removes it")
@@ -168,15 +168,15 @@ def test_a_member_whose_peer_url_another_serves_is_removed_if_every_disk_is_iden
         replace(two, status=status(2)),
         replace(two, status=status(7, healthy=True, leader=1)),
     ):
-        assert find_displaced_members(survey(one, odd), seats) == ()
+        assert find_displaced_members(survey(one, odd), cluster_members) == ()
     assert two.data is not None
     unread = node(3, data=replace(two.data, has_member=True))
-    assert find_displaced_members(survey(one, two, unread), seats) == (), "it may be what that disk holds"
-    assert find_displaced_members(survey(one, two, node(3)), seats) != ()
-    assert find_displaced_members(survey(one, two, unread), seats, frozenset({"etcd3"})) != (), (
+    assert find_displaced_members(survey(one, two, unread), cluster_members) == (), "it may be what that disk holds"
+    assert find_displaced_members(survey(one, two, node(3)), cluster_members) != ()
+    assert find_displaced_members(survey(one, two, unread), cluster_members, frozenset({"etcd3"})) != (), (
         "that one is gone for good"
     )
-    assert find_displaced_members(survey(one, two), seats, frozenset({"etcd7"})) == (), "declared dead itself"
+    assert find_displaced_members(survey(one, two), cluster_members, frozenset({"etcd7"})) == (), "declared dead itself"
 
 
 def seats_in(*nodes: NodeFacts) -> tuple[ClusterMember, ...]:
@@ -202,11 +202,11 @@ def test_a_member_that_crashed_after_the_run_started_it_is_replaced(state: str) 
         return [step.member_id for step in plan_for_fleet(fleet).steps if isinstance(step, RemoveMember)]
 
     assert removed() == [], "first it is started"
-    recorded = keep(run="run", containers=True, pin=replace(keep().manifest, run="run"))  # type: ignore[type-var]
-    third.keeps = {"run": recorded}
+    recorded = keep(run="run", containers=True, manifest=replace(keep().manifest, run="run"))  # type: ignore[type-var]
+    third.run_dirs = {"run": recorded}
     assert removed() == [own]
     assert removed(0) == []
-    third.keeps = {"run": replace(recorded, finished=True)}
+    third.run_dirs = {"run": replace(recorded, finished=True)}
     assert removed() == []
 
 
@@ -215,8 +215,8 @@ def test_a_member_that_crashed_after_the_run_started_it_is_replaced(state: str) 
 
 def test_a_returning_disk_with_more_committed_data_blocks_the_run_until_a_survivor_is_named() -> None:
     """The run's earlier choice of a survivor is not consent to lose that data."""
-    pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
-    chief = node(1, log(1, [(2, 20)], commit=20), db=database(15), keeps=(keep(pin=pin, original=True),))
+    manifest = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
+    chief = node(1, log(1, [(2, 20)], commit=20), db=database(15), run_dirs=(keep(manifest=manifest, original=True),))
     back = node(2, log(2, [(2, 30)], commit=28), db=database(25))
     seen = survey(chief, back, node(3, reachable=False, cli_version=None))
     wish = RecoverOptions(frozenset({"etcd3"}))
@@ -239,17 +239,17 @@ def test_a_wal_from_before_another_hosts_reset_is_only_best_available() -> None:
     alone = node(1, log(1, [(2, 20)], voters=(1, 2)))
     wish = RecoverOptions(frozenset({"etcd2"}))
 
-    def proof(*keeps: RunDir, moved: bool = False) -> ProofKind | None:
+    def proof(*run_dirs: RunDir, moved: bool = False) -> ProofKind | None:
         assert alone.data is not None
-        one = replace(alone, keeps=keeps, data=replace(alone.data, has_member=not moved))
+        one = replace(alone, run_dirs=run_dirs, data=replace(alone.data, has_member=not moved))
         found = diagnose(survey(one, node(2, reachable=False, cli_version=None)), wish)
         return found.choice.proof if found.choice is not None else None
 
     assert proof() is ProofKind.COMPLETE
     reset = RunManifest(RUN, "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
-    assert proof(keep(pin=reset)) is ProofKind.BEST
-    assert proof(keep(pin=reset, undone=True)) is ProofKind.BEST, "its survivor does not show the undo"
-    assert proof(keep(pin=replace(reset, survivor="etcd1"), finished=True)) is ProofKind.COMPLETE
+    assert proof(keep(manifest=reset)) is ProofKind.BEST
+    assert proof(keep(manifest=reset, undone=True)) is ProofKind.BEST, "its survivor does not show the undo"
+    assert proof(keep(manifest=replace(reset, survivor="etcd1"), finished=True)) is ProofKind.COMPLETE
     assert proof(keep(original=True), moved=True) is ProofKind.BEST, "a repair had set it aside"
     assert proof(keep(original=True)) is ProofKind.COMPLETE
 

@@ -49,12 +49,12 @@ def plan_of(seen: Survey, wish: RecoverOptions | None = None, work: WorkDir | No
 def test_every_step_uses_the_separate_wal_directory() -> None:
     plan = plan_of(lost())
     assert {step.paths.wal for step in plan.steps} == {WAL}
-    [reset] = [step for step in plan.steps if isinstance(step, s.Quarantine)]
+    [reset] = [step for step in plan.steps if isinstance(step, s.ResetInIsolation)]
     booted = reset.paths.path_of("booted")
     binds = {bind.split(":")[1]: bind.split(":")[0] for bind in require_container_spec(reset.spec).binds}
     assert (binds["/wal/etcd"], binds["/var/lib/rancher/etcd"]) == (f"{booted}/member/wal", booted)
     for kind, said in (
-        (s.KeepData, f"mv {WAL} {WAL}.fleetrecover/{RUN}/original"),
+        (s.BackUpData, f"mv {WAL} {WAL}.fleetrecover/{RUN}/original"),
         (s.Join, f"empty WAL directory {WAL}"),
     ):
         step = next(each for each in plan.steps if isinstance(each, kind))
@@ -93,9 +93,11 @@ def test_with_a_work_directory_the_wal_is_still_copied_beside_the_data() -> None
 def test_a_backed_up_wal_needs_space_for_its_recorded_size() -> None:
     seen = lost(wal_size=0, wal_free=10**5 + SPACE_MARGIN - 1)
     one = seen.node("n1")
-    pin = RunManifest(RUN, "fake", "n1", "t", "reset")
-    keep = RunDir(RUN, f"{DATA}.fleetrecover/{RUN}", pin, containers=True, original=True, bytes=10**6, wal_bytes=10**5)
-    nodes = tuple(replace(n, keeps=(keep,)) if n is one else n for n in seen.nodes)
+    manifest = RunManifest(RUN, "fake", "n1", "t", "reset")
+    keep = RunDir(
+        RUN, f"{DATA}.fleetrecover/{RUN}", manifest, containers=True, original=True, bytes=10**6, wal_bytes=10**5
+    )
+    nodes = tuple(replace(n, run_dirs=(keep,)) if n is one else n for n in seen.nodes)
     with pytest.raises(Refused, match="n1: the copy of its WAL needs"):
         plan_of(replace(seen, nodes=nodes))
 
@@ -153,7 +155,7 @@ def test_an_undo_is_unfinished_while_the_wal_is_still_in_the_backup() -> None:
     [one, *_] = FakeFleet.broken(1, wal=True).survey().nodes
     keep = RunDir(RUN, "/k/r1", None)
     assert not has_data_for_undo_to_move(one, keep) and has_data_for_undo_to_move(one, replace(keep, parted=True))
-    seen = Survey(FakeFleet.broken(1).survey().fleet, (replace(one, keeps=(replace(keep, parted=True),)),), "t")
+    seen = Survey(FakeFleet.broken(1).survey().fleet, (replace(one, run_dirs=(replace(keep, parted=True),)),), "t")
     assert u.describe_undo_leftovers(seen, RUN) == ["n1: its WAL is still in the backup of run r1"]
 
 

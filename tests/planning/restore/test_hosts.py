@@ -57,14 +57,14 @@ DONE, READY = ("original", "adopted"), ("restored",)
 def told(two: dict[str, Any], parts: tuple[str, ...], **keep: Any) -> list[str]:
     """Describe the steps for n2, given that n1 has its restored data."""
     seen = with_node(begun(), "n2", **two)
-    seen = with_node(seen, "n2", keeps=(replace(seen.node("n2").run_dirs[0], **keep),))
+    seen = with_node(seen, "n2", run_dirs=(replace(seen.node("n2").run_dirs[0], **keep),))
     steps = [
         step
         for step in plan_restore(seen, states={"n1": restore_state(*DONE), "n2": restore_state(*parts)}).steps
         if step.node == "n2"
     ]
     more = [getattr(step, "part", "") or getattr(step, "restart_policy", "") for step in steps]
-    return [f"{type(step).__name__} {what}".rstrip() for step, what in zip(steps, more, strict=True)]
+    return [f"{step.code} {what}".rstrip() for step, what in zip(steps, more, strict=True)]
 
 
 @pytest.mark.parametrize(
@@ -135,7 +135,7 @@ def test_a_host_that_is_only_fenced_is_recorded_once() -> None:
     states = {name: restore_state("restored") for name in ("n1", "n2")}
     for recorded, steps in ((True, []), (False, ["n3"])):
         keep = replace(begun(3).node("n3").run_dirs[0], containers=recorded)
-        plan = plan_restore(with_node(begun(3), "n3", keeps=(keep,)), states=states, dead=("n3",))
+        plan = plan_restore(with_node(begun(3), "n3", run_dirs=(keep,)), states=states, dead=("n3",))
         assert [step.node for step in plan.steps if isinstance(step, s.OpenRun)] == steps
 
 
@@ -165,12 +165,12 @@ def test_a_snapshot_belongs_to_this_cluster_if_any_member_id_or_address_matches(
     seen = surveys.survey(surveys.node(1, containers=()))
     [node] = seen.nodes
     assert is_from_other_cluster(seen, replace(restore_inputs(seen, chosen=replace(SNAPSHOT, members=(member,)))))
-    host, seats = node.host, tuple[ClusterMember, ...]()
+    host, members = node.host, tuple[ClusterMember, ...]()
     match known:
         case "an id":
-            seats = (ClusterMember(7, "", (), False, None),)
+            members = (ClusterMember(7, "", (), False, None),)
         case "a seat's address":
-            seats = (ClusterMember(1, "", ("https://10.7.7.7:2380",), False, None),)
+            members = (ClusterMember(1, "", ("https://10.7.7.7:2380",), False, None),)
         case "the host's":
             host = replace(host, address="10.7.7.7")
         case "its address for etcd":
@@ -182,7 +182,7 @@ def test_a_snapshot_belongs_to_this_cluster_if_any_member_id_or_address_matches(
     )
     here = replace(seen, nodes=(replace(node, host=host, containers=there),))
     assert not is_from_other_cluster(
-        here, replace(restore_inputs(here, chosen=replace(SNAPSHOT, members=(member,))), seats=seats)
+        here, replace(restore_inputs(here, chosen=replace(SNAPSHOT, members=(member,))), members=members)
     )
 
 

@@ -21,7 +21,7 @@ RECORDED = {"names": {OWN.id: OWN.name}, "ran": frozenset({OWN.id})}
 
 def host(number=1, marks=None, **facts):
     run_dir = replace(reset_run_dir("r0", "restore", **RECORDED), **marks or {})
-    return node(number, log(number, [(2, 20)]), keeps=(run_dir,), **facts)
+    return node(number, log(number, [(2, 20)]), run_dirs=(run_dir,), **facts)
 
 
 def fits(seen, hosts=None, dead=()):
@@ -51,7 +51,7 @@ def test_recorded_containers_and_data_must_be_as_they_were(marks, facts, does_fi
 
 def test_a_container_that_its_unit_has_made_anew_is_no_change():
     seen = with_open_run(with_units(FakeFleet.broken(3), RECREATING_UNIT).survey(), "restore", original=False)
-    nodes = [replace(each, keeps=(replace(each.keeps[0], names={}),)) for each in seen.nodes]
+    nodes = [replace(each, run_dirs=(replace(each.run_dirs[0], names={}),)) for each in seen.nodes]
     assert fits(replace(seen, nodes=tuple(nodes)))
 
 
@@ -87,16 +87,16 @@ def test_the_space_of_staged_data_counts_as_free_but_not_that_of_another_snapsho
 def test_members_agree_only_if_there_are_some_and_none_is_behind_the_snapshot(revisions, agree):
     serving = [node(n, status=replace(status(n, healthy=True), revision=each)) for n, each in enumerate(revisions, 1)]
     seen = replace(survey(*serving or [node(1)]), hashes=SimpleNamespace(are_equal=True))
-    seats = [SimpleNamespace(host=each.name) for each in serving]
-    inputs = SimpleNamespace(seats=seats, chosen=replace(SNAPSHOT, revision=7))
+    cluster_members = [SimpleNamespace(host=each.name) for each in serving]
+    inputs = SimpleNamespace(members=cluster_members, chosen=replace(SNAPSHOT, revision=7))
     assert members.do_all_members_agree(seen, inputs) is agree
-    seats.append(SimpleNamespace(host="stopped"))
+    cluster_members.append(SimpleNamespace(host="stopped"))
     assert not members.do_all_members_agree(seen, inputs)
 
 
 def test_a_record_on_any_host_counts_and_an_older_idle_restore_is_found_next():
     older = reset_run_dir("q0", "restore", started="2001-01-01T00:00:00Z", **RECORDED)
-    seen = survey(*(replace(each, keeps=(older, *each.keeps)) for each in (host(1), host(2))))
+    seen = survey(*(replace(each, run_dirs=(older, *each.run_dirs)) for each in (host(1), host(2))))
     states = {"etcd1": RestoreState(), "etcd2": restore_state(note={"snapshot": "other", "identity": "other"})}
     inputs = restore_inputs(seen, states=states)
     assert inputs.open_run.run == "r0"

@@ -43,11 +43,11 @@ from tests.planning.builders import (
 
 
 def kinds(plan: RestorePlan, node: str) -> list[str]:
-    return [type(step).__name__ for step in plan.steps if step.node == node]
+    return [step.code for step in plan.steps if step.node == node]
 
 
 def test_a_restore_verifies_and_stages_the_snapshot_before_it_fences_and_switches() -> None:
-    plan = plan_restore(FakeFleet.broken(3, wiped=1).survey(), neighbours={"n2": ("kube-apiserver",)})
+    plan = plan_restore(FakeFleet.broken(3, wiped=1).survey(), dependents={"n2": ("kube-apiserver",)})
     assert kinds(plan, "n2") == [
         *("OpenRun", "NoteRestore", "SendSnapshot", "RestoreData", "StopNeighbours", "Fence"),
         *("KeepData", "AdoptRestored", "StartOriginal", "StartNeighbours"),
@@ -147,10 +147,10 @@ def test_a_restore_stops_the_dependents_and_the_followers_before_the_leader() ->
             replace(node, status=EtcdStatus("3.4.23", number, 2, leader, 3, 9, 9, 100, False, True))
             for number, node in enumerate(survey.nodes, 1)
         )
-        return plan_restore(replace(survey, nodes=nodes), replace_living=True, neighbours={"n2": ("kube-apiserver",)})
+        return plan_restore(replace(survey, nodes=nodes), replace_living=True, dependents={"n2": ("kube-apiserver",)})
 
     stops = {
-        part.name: [(type(step).__name__, step.node) for step in part.steps]
+        part.name: [(step.code, step.node) for step in part.steps]
         for part in led_by(2).stages
         if part.name.startswith("fence")
     }
@@ -232,7 +232,7 @@ def test_a_node_without_the_image_receives_it_and_does_not_run_the_trial_boot() 
 
 def test_a_reachable_node_declared_dead_is_recorded_before_it_is_fenced() -> None:
     """`undo` needs the record of its earlier state."""
-    plan = plan_restore(FakeFleet.broken(3).survey(), dead=("n3",), neighbours={"n3": ("kube-apiserver",)})
+    plan = plan_restore(FakeFleet.broken(3).survey(), dead=("n3",), dependents={"n3": ("kube-apiserver",)})
     assert plan.targets == ("n1", "n2")
     assert kinds(plan, "n3") == ["OpenRun", "StopNeighbours", "Fence", "KeepData"]
     assert plan.closing is not None
@@ -264,7 +264,7 @@ def test_a_host_that_the_run_had_not_reached_gets_the_same_restore_record() -> N
     assert [(step.node, step.note) for step in plan.steps if isinstance(step, s.NoteRestore)] == [("n1", begun.note)]
     assert "TrialBoot" in kinds(plan, "n1"), "not all is ready yet"
     bare = replace(
-        survey, nodes=tuple(replace(n, keeps=(replace(n.run_dirs[0], containers=False),)) for n in survey.nodes)
+        survey, nodes=tuple(replace(n, run_dirs=(replace(n.run_dirs[0], containers=False),)) for n in survey.nodes)
     )
     again = plan_restore(bare, states={"n1": begun, "n2": begun})
     assert [step.node for step in again.steps if isinstance(step, s.OpenRun)] == ["n1", "n2"]
@@ -383,7 +383,7 @@ HALF = {"n1": restore_state("original", "adopted"), "n2": restore_state("restore
 
 
 def test_an_unreachable_host_gets_no_steps() -> None:
-    plan = plan_restore(with_node(OPEN, "n3", cli_version=None), states=HALF, neighbours={"n3": ("kube-apiserver",)})
+    plan = plan_restore(with_node(OPEN, "n3", cli_version=None), states=HALF, dependents={"n3": ("kube-apiserver",)})
     assert kinds(plan, "n3") == []
 
 
@@ -396,7 +396,7 @@ def test_the_unit_of_a_running_restored_member_is_held_unless_the_member_is_heal
 
 @pytest.mark.parametrize("name", ["n2", "n3"], ids=["restored on", "only stopped"])
 def test_a_missing_run_record_is_written_again(name: str) -> None:
-    plan = plan_restore(with_node(OPEN, name, keeps=(RunDir("r0", "/x", None, containers=True),)), states=HALF)
+    plan = plan_restore(with_node(OPEN, name, run_dirs=(RunDir("r0", "/x", None, containers=True),)), states=HALF)
     assert [step.node for step in plan.steps if isinstance(step, s.OpenRun)] == [name]
 
 
@@ -423,9 +423,9 @@ def test_a_node_declared_dead_is_fenced_even_if_it_has_the_restored_data() -> No
 
 
 def test_a_second_discarded_directory_gets_the_next_number() -> None:
-    survey = with_node(OPEN, "n2", keeps=(replace(OPEN.node("n2").run_dirs[0], discarded=("discarded-1",)),))
+    survey = with_node(OPEN, "n2", run_dirs=(replace(OPEN.node("n2").run_dirs[0], discarded=("discarded-1",)),))
     plan = plan_restore(survey, states=HALF | {"n2": restore_state("original", "restored")})
-    assert [step.part for step in plan.steps if isinstance(step, s.KeepData) and step.node == "n2"] == ["discarded-2"]
+    assert [step.part for step in plan.steps if isinstance(step, s.BackUpData) and step.node == "n2"] == ["discarded-2"]
 
 
 def test_the_original_container_replaces_only_a_container_that_a_run_created() -> None:
@@ -448,7 +448,7 @@ def test_no_new_container_carries_the_force_flag() -> None:
 
 
 def test_a_restore_with_different_steps_has_a_different_fingerprint() -> None:
-    more = plan_restore(THREE, neighbours={"n2": ("kube-apiserver",)})
+    more = plan_restore(THREE, dependents={"n2": ("kube-apiserver",)})
     assert (
         r.fingerprint_restore_plan(THREE, plan_restore(THREE))
         == r.fingerprint_restore_plan(THREE, plan_restore(THREE))
@@ -492,7 +492,7 @@ def test_a_restore_record_without_members_takes_them_from_its_hosts() -> None:
 
 def test_a_learner_in_the_snapshot_is_not_recorded_as_a_voter() -> None:
     plan = plan_restore(THREE, chosen=replace(SNAPSHOT, members=(Member(1), Member(2), Member(3, learner=True))))
-    noted = next(step.pin.restored for step in plan.steps if isinstance(step, s.OpenRun))
+    noted = next(step.manifest.restored for step in plan.steps if isinstance(step, s.OpenRun))
     assert noted is not None and noted.voters == (1, 2)
 
 
@@ -612,7 +612,7 @@ def test_a_resumed_restore_counts_its_losses_until_it_has_moved_data(parts, has_
 def test_a_resumed_restore_counts_its_copies_as_free_space_but_not_a_backup(original, fits) -> None:
     survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=original)
     nodes = tuple(
-        replace(n, data=replace(n.data, free=70 << 20), keeps=(replace(n.run_dirs[0], bytes=65 << 20),))
+        replace(n, data=replace(n.data, free=70 << 20), run_dirs=(replace(n.run_dirs[0], bytes=65 << 20),))
         for n in survey.nodes
     )
     with nullcontext() if fits else pytest.raises(Refused, match="MB are free"):

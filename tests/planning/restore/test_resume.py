@@ -28,23 +28,23 @@ def test_a_restore_interrupted_after_any_effect_can_be_resumed_or_undone(
     for step in steps:
         for effect in fleet.effects(step):
             effect()
-            if not all(node.keeps for node in fleet.nodes if node.accessible):
+            if not all(node.run_dirs for node in fleet.nodes if node.accessible):
                 continue
             taken_back = fleet.copy()
             taken_back.do(taken_back.undo())
-            assert picture(taken_back) == before, type(step).__name__
-            assert taken_back.running == beside, type(step).__name__
+            assert picture(taken_back) == before, step.code
+            assert taken_back.running == beside, step.code
             resumed = fleet.copy()
-            if not all(keep.finished for node in resumed.nodes for keep in node.keeps.values()):
+            if not all(keep.finished for node in resumed.nodes for keep in node.run_dirs.values()):
                 rest = resumed.plan(gone)
                 assert rest.token == plan.token
                 resumed.do([*rest.steps, *(rest.closing.steps if rest.closing else ())])
             serving = [node for node in resumed.nodes if node.accessible]
-            assert all(node.serving and resumed._healthy(node) for node in serving), type(step).__name__
+            assert all(node.serving and resumed._healthy(node) for node in serving), step.code
             assert all(node.data is not None and node.data.last.index == nodes + 3 for node in serving)
-            assert resumed.running == beside, type(step).__name__
+            assert resumed.running == beside, step.code
             resumed.do(resumed.undo())
-            assert picture(resumed) == before, type(step).__name__
+            assert picture(resumed) == before, step.code
             assert resumed.running == beside
 
 

@@ -45,28 +45,28 @@ def test_a_restore_interrupted_after_any_effect_is_resumed_or_undone_with_its_un
         for effect in fleet.effects(step):
             effect()
             resumed = fleet.copy()
-            if all(keep.finished for node in resumed.nodes for keep in node.keeps.values()):
+            if all(keep.finished for node in resumed.nodes for keep in node.run_dirs.values()):
                 continue
             tried += 1
             resumed.do(everything(resumed.plan(())))
             for node in resumed.nodes:
-                assert node.serving and node.data is not None, type(step).__name__
-                assert node.data.last.index == nodes + 3, type(step).__name__
+                assert node.serving and node.data is not None, step.code
+                assert node.data.last.index == nodes + 3, step.code
                 assert node.unit is not None
-                assert (node.unit.active, node.unit.held_by) == (unit.active, ""), type(step).__name__
+                assert (node.unit.active, node.unit.held_by) == (unit.active, ""), step.code
             for again in (fleet.copy(), resumed):
-                if not all(node.keeps for node in again.nodes):
+                if not all(node.run_dirs for node in again.nodes):
                     continue
                 again.do(again.undo())
                 for node, data in zip(again.nodes, before, strict=True):
-                    assert node.data == data, type(step).__name__
+                    assert node.data == data, step.code
                     assert node.unit is not None
                     back = (node.unit.active, node.unit.held_by) == (unit.active, "")
                     # who had no data, or has forgotten some, would begin another cluster
                     kept = node.name != "n1" and not node.unit.active and bool(node.unit.held_by)
                     # one that only starts a container had none to start
                     idle = node.number <= without and not unit.remakes and not node.unit.active
-                    assert back or kept or idle, type(step).__name__
+                    assert back or kept or idle, step.code
     assert tried > 10
 
 

@@ -101,28 +101,28 @@ def test_after_an_undo_that_missed_nodes_either_recover_or_undo_finishes(until: 
     for part in u.make_undo_plan(again.survey(), RUN).stages:
         again.do(part.steps)
     assert u.describe_undo_leftovers(again.survey(), RUN) == []
-    assert all(keep.undone for node in again.nodes for keep in node.keeps.values())
+    assert all(keep.undone for node in again.nodes for keep in node.run_dirs.values())
 
 
 def test_a_resumed_run_is_reopened_on_the_nodes_where_it_was_undone() -> None:
     """Otherwise a later undo would skip those nodes."""
     fleet = missed(CopyData)
-    assert [fleet.node(name).keeps[RUN].undone for name in ("n1", "n2", "n3")] == [False, True, True]
+    assert [fleet.node(name).run_dirs[RUN].undone for name in ("n1", "n2", "n3")] == [False, True, True]
     _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert plan.run == RUN
     opened = {step.node for step in plan.steps if isinstance(step, OpenRun)}
     assert opened == {"n2", "n3"}
     fleet.do(all_steps(plan))
-    assert not any(node.keeps[RUN].undone for node in fleet.nodes)
+    assert not any(node.run_dirs[RUN].undone for node in fleet.nodes)
 
 
 def test_a_run_undone_on_the_serving_members_is_stale_on_a_node_that_returns() -> None:
     fleet = recovered()
     assert fleet.nodes[2].container is None or fleet.nodes[2].container.name == "etcd"
     for node in fleet.nodes[:2]:
-        node.keeps[RUN] = replace(node.keeps[RUN], undone=True, finished=False)
-    fleet.nodes[2].keeps[RUN] = replace(fleet.nodes[2].keeps[RUN], finished=False)
+        node.run_dirs[RUN] = replace(node.run_dirs[RUN], undone=True, finished=False)
+    fleet.nodes[2].run_dirs[RUN] = replace(fleet.nodes[2].run_dirs[RUN], finished=False)
     assert find_open_run(fleet.survey()) is None
     closed = mark_stale_runs_finished(fleet.survey(), RecoverOptions())
     assert [keep.stale for keep in closed.node("n3").run_dirs] == [True]
@@ -150,17 +150,19 @@ def test_a_run_begun_under_another_cluster_name_is_refused_with_that_name() -> N
 
 def pinned(fleet: UndoFleet, kind: str, survivor: str = "") -> None:
     for node in fleet.nodes:
-        node.keeps[RUN] = replace(
-            node.keeps[RUN], pin=RunManifest(RUN, "fake", survivor, "2026-01-01T00:00:00Z", kind), finished=False
+        node.run_dirs[RUN] = replace(
+            node.run_dirs[RUN],
+            manifest=RunManifest(RUN, "fake", survivor, "2026-01-01T00:00:00Z", kind),
+            finished=False,
         )
 
 
 def test_a_run_that_has_become_a_reset_on_any_node_is_undone_as_one() -> None:
     """The run began by starting members, and some nodes still record it as a repair."""
     fleet = recovered()
-    keep = fleet.nodes[1].keeps[RUN]
+    keep = fleet.nodes[1].run_dirs[RUN]
     assert keep.manifest is not None
-    fleet.nodes[1].keeps[RUN] = replace(keep, pin=replace(keep.manifest, kind="repair", survivor=""))
+    fleet.nodes[1].run_dirs[RUN] = replace(keep, manifest=replace(keep.manifest, kind="repair", survivor=""))
     plan = u.make_undo_plan(fleet.survey(), RUN)
     assert (plan.kind, plan.survivor, plan.written_since) == ("reset", "n1", 0)
     run = find_open_run(replace_finished(fleet).survey())
@@ -170,7 +172,7 @@ def test_a_run_that_has_become_a_reset_on_any_node_is_undone_as_one() -> None:
 
 def replace_finished(fleet: UndoFleet) -> UndoFleet:
     for node in fleet.nodes:
-        node.keeps[RUN] = replace(node.keeps[RUN], finished=False)
+        node.run_dirs[RUN] = replace(node.run_dirs[RUN], finished=False)
     return fleet
 
 
@@ -183,7 +185,7 @@ def test_a_reset_records_its_kind_on_every_node_that_a_start_had_opened() -> Non
     _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert (plan.remedy, plan.run) == (Remedy.RESET, RUN)
-    assert {step.node: step.pin.kind for step in plan.steps if isinstance(step, OpenRun)} == dict.fromkeys(
+    assert {step.node: step.manifest.kind for step in plan.steps if isinstance(step, OpenRun)} == dict.fromkeys(
         ("n1", "n2", "n3"), "reset"
     )
 
@@ -195,7 +197,7 @@ def test_a_reset_after_a_repair_that_moved_data_is_a_new_run() -> None:
     assert plan is not None
     fleet.do([step for step in plan.steps if isinstance(step, OpenRun)])
     pinned(fleet, "repair")
-    fleet.nodes[0].keeps[RUN] = replace(fleet.nodes[0].keeps[RUN], original=True)
+    fleet.nodes[0].run_dirs[RUN] = replace(fleet.nodes[0].run_dirs[RUN], original=True)
     fleet.nodes[0].kept = fleet.nodes[0].data
     survey = fleet.survey()
     found = diagnose(survey, RecoverOptions())

@@ -40,7 +40,7 @@ def test_undo_restores_the_original_state_wherever_recover_or_undo_was_interrupt
         for step in all_steps(plan):
             for effect in fleet.effects(step):
                 effect()
-                if not any(node.keeps for node in fleet.nodes):
+                if not any(node.run_dirs for node in fleet.nodes):
                     continue
                 tried += 1
                 stages = u.make_undo_plan(fleet.survey(), RUN).stages
@@ -51,7 +51,7 @@ def test_undo_restores_the_original_state_wherever_recover_or_undo_was_interrupt
                     for do in done[:stop]:
                         do()
                     put_back(again)
-                    assert picture(again) == before, (type(step).__name__, stop)
+                    assert picture(again) == before, (step.code, stop)
                     assert u.make_undo_plan(again.survey(), RUN).stages == ()
     assert tried > 0
 
@@ -94,7 +94,7 @@ def test_an_undo_is_refused_until_a_later_run_is_undone() -> None:
     fleet = recovered()
     younger = "r20270101T000000Z-ffff"
     for node in fleet.nodes:
-        node.keeps[younger] = replace(node.keeps[RUN], run=younger)
+        node.run_dirs[younger] = replace(node.run_dirs[RUN], run=younger)
     with pytest.raises(Refused, match="came after"):
         u.make_undo_plan(fleet.survey(), RUN)
 
@@ -103,12 +103,12 @@ def test_a_repair_is_not_undone_while_the_cluster_serves() -> None:
     """The repair changed the membership through Raft."""
     fleet = recovered()
     for node in fleet.nodes:
-        keep = node.keeps[RUN]
+        keep = node.run_dirs[RUN]
         assert keep.manifest is not None
-        node.keeps[RUN] = replace(keep, pin=replace(keep.manifest, kind="repair"))
+        node.run_dirs[RUN] = replace(keep, manifest=replace(keep.manifest, kind="repair"))
     with pytest.raises(Refused, match="changed its membership"):
         u.make_undo_plan(fleet.survey(), RUN)
-    fleet.nodes[0].keeps[RUN] = replace(fleet.nodes[0].keeps[RUN], undone=True)
+    fleet.nodes[0].run_dirs[RUN] = replace(fleet.nodes[0].run_dirs[RUN], undone=True)
     with pytest.raises(Refused, match="changed its membership"):
         u.make_undo_plan(fleet.survey(), RUN)
 
@@ -117,16 +117,16 @@ def test_an_interrupted_undo_of_a_repair_can_be_finished() -> None:
     """The backup that was ahead of the cluster, and so allowed the undo, may already be restored."""
     fleet = recovered()
     for node in fleet.nodes:
-        keep = node.keeps[RUN]
+        keep = node.run_dirs[RUN]
         assert keep.manifest is not None
-        node.keeps[RUN] = replace(keep, pin=replace(keep.manifest, kind="repair"), undoing=True)
+        node.run_dirs[RUN] = replace(keep, manifest=replace(keep.manifest, kind="repair"), undoing=True)
     assert u.make_undo_plan(fleet.survey(), RUN).stages
 
 
 def test_an_undo_finished_on_one_host_counts_as_confirmed() -> None:
     fleet = recovered()
     assert not u.make_undo_plan(fleet.survey(), RUN).agreed
-    fleet.nodes[1].keeps[RUN] = replace(fleet.nodes[1].keeps[RUN], undone=True)
+    fleet.nodes[1].run_dirs[RUN] = replace(fleet.nodes[1].run_dirs[RUN], undone=True)
     assert u.make_undo_plan(fleet.survey(), RUN).agreed
 
 
@@ -178,10 +178,10 @@ def restoring() -> UndoFleet:
     """Return a fleet as a restore leaves it, with backups and with other data installed."""
     fleet = recovered()
     for node in fleet.nodes:
-        keep = node.keeps[RUN]
+        keep = node.run_dirs[RUN]
         assert keep.manifest is not None
-        node.keeps[RUN] = replace(
-            keep, pin=replace(keep.manifest, kind="restore"), proof=None, original=True, no_data=False
+        node.run_dirs[RUN] = replace(
+            keep, manifest=replace(keep.manifest, kind="restore"), proof=None, original=True, no_data=False
         )
     return fleet
 
@@ -192,11 +192,11 @@ def test_the_undo_of_a_restore_stops_kubernetes_before_the_data_is_rolled_back()
     [stop] = [part for part in plan.stages if part.name == "stop"]
     for lane in stop.lanes:
         assert isinstance(lane[0], s.BeginUndo)
-        assert isinstance(lane[1], s.StopNeighbours)
+        assert isinstance(lane[1], s.StopDependents)
         assert "kube-apiserver" in lane[1].names
     assert any(isinstance(step, s.StartStopped) for part in plan.stages for step in part.steps)
     unbumped = u.make_undo_plan(recovered(keep_revision=True).survey(), RUN)
-    assert not any(isinstance(step, s.StopNeighbours) for part in unbumped.stages for step in part.steps)
+    assert not any(isinstance(step, s.StopDependents) for part in unbumped.stages for step in part.steps)
 
 
 def test_the_undo_of_a_restore_counts_lost_revisions_from_the_snapshot_and_its_bump() -> None:
@@ -242,7 +242,7 @@ def test_clean_removes_the_directories_of_a_closed_run() -> None:
         for step in part.steps:
             for effect in fleet.effects(step):
                 effect()
-    assert not any(node.keeps for node in fleet.nodes)
+    assert not any(node.run_dirs for node in fleet.nodes)
     assert all(node.serving for node in fleet.nodes)
 
 
@@ -264,7 +264,7 @@ def test_clean_refuses_an_open_run() -> None:
     """An open run still needs its backups."""
     fleet = recovered()
     for node in fleet.nodes:
-        node.keeps[RUN] = replace(node.keeps[RUN], finished=False)
+        node.run_dirs[RUN] = replace(node.run_dirs[RUN], finished=False)
     with pytest.raises(Refused, match="neither finished nor undone") as refused:
         make_clean_plan(fleet.survey(), RUN)
     assert refused.value.hint == "finish it with `fleetrecover recover`, or roll it back with `fleetrecover undo`"

@@ -34,9 +34,9 @@ from tests.planning.builders import RUNNING_ETCD, recorded_run
 AWAY = NodeFacts(node(3).host, reachable=False, problem=Problem("unreachable", "no answer"))
 
 
-def serving(number: int, *keeps: RunDir, **more: Any) -> NodeFacts:
+def serving(number: int, *run_dirs: RunDir, **more: Any) -> NodeFacts:
     said = status(number, healthy=True, leader=1)
-    return node(number, log(number, [(2, 9)]), status=said, keeps=keeps, **more)
+    return node(number, log(number, [(2, 9)]), status=said, run_dirs=run_dirs, **more)
 
 
 # --- clean ---
@@ -86,7 +86,7 @@ def test_clean_suggests_undo_for_an_open_run_unless_it_repairs_a_live_cluster() 
             "finish it with `fleetrecover recover`, or roll it back with `fleetrecover undo`",
         ),
         (
-            (node(1, keeps=(recorded_run(kind="repair"),)),),
+            (node(1, run_dirs=(recorded_run(kind="repair"),)),),
             "finish it with `fleetrecover recover`, or roll it back with `fleetrecover undo`",
         ),
     ):
@@ -118,7 +118,7 @@ def test_clean_keeps_a_container_that_only_has_the_runs_label() -> None:
 
 
 @pytest.mark.parametrize(
-    ("keeps", "kind"),
+    ("run_dirs", "kind"),
     [
         ([], ""),
         ([recorded_run()], "reset"),
@@ -139,24 +139,24 @@ def test_clean_keeps_a_container_that_only_has_the_runs_label() -> None:
     ],
 )
 def test_a_run_recorded_with_different_kinds_is_a_reset_only_if_the_reset_moved_data(
-    keeps: list[RunDir], kind: str
+    run_dirs: list[RunDir], kind: str
 ) -> None:
-    assert run_kind_of(keeps) == kind
+    assert run_kind_of(run_dirs) == kind
 
 
 def test_a_run_is_names_only_if_every_node_records_it_so() -> None:
     def named(only: bool) -> RunDir:
         there = recorded_run(kind="repair")
         assert there.manifest is not None
-        return replace(there, pin=replace(there.manifest, names_only=only))
+        return replace(there, manifest=replace(there.manifest, names_only=only))
 
-    for keeps, names in (((), False), ((True,), True), ((True, False), False), ((False, False), False)):
-        nodes = [serving(number, named(only)) for number, only in enumerate(keeps, 1)]
+    for run_dirs, names in (((), False), ((True,), True), ((True, False), False), ((False, False), False)):
+        nodes = [serving(number, named(only)) for number, only in enumerate(run_dirs, 1)]
         assert run_by_id(survey(*nodes, node(9)), RUN).only_restores_names is names
 
 
 def test_closed_runs_are_the_finished_or_undone_ones_with_a_manifest() -> None:
-    bare = replace(recorded_run("r20250101T000000Z-0000", finished=True), pin=None)
+    bare = replace(recorded_run("r20250101T000000Z-0000", finished=True), manifest=None)
     seen = survey(
         serving(1, recorded_run(finished=True), bare),
         serving(2, recorded_run(NEXT, undone=True)),
@@ -194,7 +194,7 @@ def test_a_later_run_that_changed_nothing_or_is_undone_does_not_block_an_undo() 
         (recorded_run(NEXT, containers=False), False),
         (recorded_run(NEXT, undone=True), False),
     ):
-        seen = survey(node(1, log(1, [(2, 9)]), keeps=(first, younger)))
+        seen = survey(node(1, log(1, [(2, 9)]), run_dirs=(first, younger)))
         if refused:
             with pytest.raises(Refused, match=f"run {NEXT} came after {RUN} on the same nodes"):
                 u.make_undo_plan(seen, RUN)
@@ -205,7 +205,7 @@ def test_a_later_run_that_changed_nothing_or_is_undone_does_not_block_an_undo() 
 def put_back(*there: Container, **more: Any) -> dict[str, tuple[str, str, bool]]:
     """Return the name, restart policy and start flag of each restored container by ID, on a host with a backup."""
     plan = u.make_undo_plan(
-        survey(node(1, log(1, [(2, 9)]), keeps=(recorded_run(original=True, **more),), containers=there)), RUN
+        survey(node(1, log(1, [(2, 9)]), run_dirs=(recorded_run(original=True, **more),), containers=there)), RUN
     )
     steps = [step for part in plan.stages for step in part.steps if isinstance(step, s.PutContainerBack)]
     return {step.container_id: (step.name, step.restart_policy, step.start) for step in steps}
@@ -225,7 +225,7 @@ def test_a_recreated_container_takes_the_place_of_the_missing_original() -> None
 
 
 def test_a_missing_container_is_reported_unless_it_was_recreated() -> None:
-    there = node(1, log(1, [(2, 9)]), keeps=(recorded_run(original=True),), containers=())
+    there = node(1, log(1, [(2, 9)]), run_dirs=(recorded_run(original=True),), containers=())
     assert u.make_undo_plan(survey(there), RUN).gone == ("etcd1: container etcd",)
     assert u.make_undo_plan(survey(replace(there, containers=(RUNNING_ETCD,))), RUN).gone == ()
     assert u.make_undo_plan(survey(replace(there, containers=(container(id="anew"),))), RUN).gone == (), (
@@ -246,31 +246,32 @@ def test_undo_warns_when_reseeded_members_hold_the_last_copy_of_the_survivors_da
 
 
 def test_an_unreachable_host_is_reported_as_silent_only_if_another_has_a_wal() -> None:
-    moved = node(1, log(1, [(2, 9)]), keeps=(recorded_run(original=True),))
+    moved = node(1, log(1, [(2, 9)]), run_dirs=(recorded_run(original=True),))
     assert u.make_undo_plan(survey(moved, AWAY), RUN).silent == ("etcd3",)
     assert u.make_undo_plan(survey(replace(moved, log=None), AWAY), RUN).silent == ()
 
 
 def test_the_warning_that_the_cluster_is_available_appears_only_if_it_is() -> None:
     first = recorded_run(finished=True, original=True)
-    for there, told in ((serving(1, first), True), (node(1, log(1, [(2, 9)]), keeps=(first,)), False)):
+    for there, told in ((serving(1, first), True), (node(1, log(1, [(2, 9)]), run_dirs=(first,)), False)):
         warnings = u.make_undo_plan(survey(there), RUN).warnings
         assert any("is available now" in text for text in warnings) is told
 
 
 def test_a_run_that_became_a_reset_is_undone_as_one_despite_an_outdated_record() -> None:
-    early = replace(recorded_run(), pin=RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair"))
+    early = replace(recorded_run(), manifest=RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair"))
     plan = u.make_undo_plan(
-        survey(node(2, keeps=(early,)), serving(1, recorded_run(finished=True, original=True))), RUN
+        survey(node(2, run_dirs=(early,)), serving(1, recorded_run(finished=True, original=True))), RUN
     )
     assert (plan.kind, plan.survivor, plan.finished) == ("reset", "etcd1", True)
 
 
 def test_the_unreachable_survivor_of_another_open_run_causes_no_last_copy_warning() -> None:
     younger = replace(
-        recorded_run(NEXT, containers=False), pin=RunManifest(NEXT, "prod", "etcd3", "2026-01-02T00:00:00Z", "reset")
+        recorded_run(NEXT, containers=False),
+        manifest=RunManifest(NEXT, "prod", "etcd3", "2026-01-02T00:00:00Z", "reset"),
     )
-    first = node(1, log(1, [(2, 9)]), keeps=(recorded_run(finished=True, original=True), younger))
+    first = node(1, log(1, [(2, 9)]), run_dirs=(recorded_run(finished=True, original=True), younger))
     assert u.make_undo_plan(survey(first, seeded_node(2), AWAY), RUN).hides == ""
 
 
@@ -283,15 +284,17 @@ def test_the_refusal_suggests_the_survivors_backup_if_it_exists(original: bool, 
 
 
 @pytest.mark.parametrize(
-    "keeps",
+    "run_dirs",
     [
         (recorded_run(), recorded_run(NEXT, containers=False)),
         (recorded_run("r20250101T000000Z-0000", finished=True), recorded_run(undone=True)),
     ],
     ids=["it is in the run still", "an older run brought it in"],
 )
-def test_a_member_of_this_or_an_older_run_does_not_count_as_joined_later(keeps: tuple[RunDir, ...]) -> None:
-    assert "etcd1" in u.make_undo_plan(survey(serving(1, recorded_run(original=True)), serving(2, *keeps)), RUN).nodes
+def test_a_member_of_this_or_an_older_run_does_not_count_as_joined_later(run_dirs: tuple[RunDir, ...]) -> None:
+    assert (
+        "etcd1" in u.make_undo_plan(survey(serving(1, recorded_run(original=True)), serving(2, *run_dirs)), RUN).nodes
+    )
 
 
 # --- undo of a repair, and of a restore ---
@@ -329,7 +332,7 @@ FAILED = KeptData("/k/discarded-1", 99)
 def test_the_reason_for_refusing_to_undo_a_repair_depends_on_its_backups(
     there: Container, more: dict[str, Any], why: str, finished: bool, hint: str
 ) -> None:
-    second = node(2, keeps=(recorded_run(kind="repair", **more),), containers=(there,))
+    second = node(2, run_dirs=(recorded_run(kind="repair", **more),), containers=(there,))
     with pytest.raises(Refused, match=why) as refused:
         u.make_undo_plan(survey(serving(1, recorded_run(kind="repair", finished=finished)), second), RUN)
     assert str(refused.value.hint).startswith(hint), "a run that is finished on any node is finished"
@@ -346,7 +349,7 @@ def test_the_gain_of_undoing_a_restore_counts_only_the_backup_that_is_restored()
         pytest.param(serving(1, recorded_run(kind="restore", original=True)), 6, id="it serves"),
         pytest.param(serving(1, recorded_run(kind="restore", undoing=True)), 0, id="the original is back"),
         pytest.param(
-            node(1, log(1, [(2, 9)]), keeps=(recorded_run(kind="restore", original=True),)), None, id="unreadable"
+            node(1, log(1, [(2, 9)]), run_dirs=(recorded_run(kind="restore", original=True),)), None, id="unreadable"
         ),
     ],
 )
@@ -361,7 +364,7 @@ def test_writes_since_a_restore_are_counted_from_the_restored_data(there: NodeFa
 def remains(*there: Container, has_member: bool = True, **more: Any) -> list[str]:
     found = log(1, [(2, 9)]) if has_member else None
     return u.describe_undo_leftovers(
-        survey(node(1, found, keeps=(recorded_run(undone=True, **more),), containers=there or (RUNNING_ETCD,))), RUN
+        survey(node(1, found, run_dirs=(recorded_run(undone=True, **more),), containers=there or (RUNNING_ETCD,))), RUN
     )
 
 
@@ -383,11 +386,11 @@ def test_every_difference_that_remains_after_an_undo_is_reported() -> None:
     assert remains(idle, **empty) == ["etcd1: it had no data before the run, but has data now"]
     assert remains(idle, has_member=False, **empty) == []
     assert remains(no_data=True) == [], "its etcd ran there, and has begun anew by itself"
-    away = replace(node(1, keeps=(recorded_run(original=True),)), cli_version=None)
+    away = replace(node(1, run_dirs=(recorded_run(original=True),)), cli_version=None)
     assert u.describe_undo_leftovers(survey(away), RUN) == []
 
 
 def test_a_repair_can_be_undone_if_its_backup_is_ahead_of_the_live_cluster() -> None:
-    second = node(2, keeps=(recorded_run(kind="repair", original=True, kept=(KeptData("/k/original", 99),)),))
+    second = node(2, run_dirs=(recorded_run(kind="repair", original=True, kept=(KeptData("/k/original", 99),)),))
     plan = u.make_undo_plan(survey(serving(1, recorded_run(kind="repair")), second), RUN)
     assert [step.node for part in plan.stages for step in part.steps if isinstance(step, s.PutDataBack)] == ["etcd2"]

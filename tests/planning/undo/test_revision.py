@@ -21,7 +21,7 @@ def run_dir(run, kind="restore", undoes="", **marks):
 
 
 def one_host(*run_dirs, **facts):
-    return survey(node(1, log(1, [(2, 20)]), keeps=run_dirs, **facts))
+    return survey(node(1, log(1, [(2, 20)]), run_dirs=run_dirs, **facts))
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_only_the_raises_of_later_runs_are_rolled_back_first():
     ],
 )
 def test_a_raise_needs_every_host_and_is_not_tried_twice_or_after_the_old_data_has_started(run_dirs, facts, can):
-    other = node(2, log(2, [(2, 20)]), keeps=(run_dir("r1"),))
+    other = node(2, log(2, [(2, 20)]), run_dirs=(run_dir("r1"),))
     assert revision.can_raise_revision(survey(one_host(*run_dirs, **facts).nodes[0], other), "r1") is can
 
 
@@ -61,7 +61,9 @@ def test_a_raise_needs_every_host_and_is_not_tried_twice_or_after_the_old_data_h
     [({"finished": True}, True, False), ({"finished": True}, False, True), ({"original": True}, False, False)],
 )
 def test_a_member_that_is_down_counts_as_failed_only_after_a_finished_run(marks, is_healthy, has_failed):
-    nodes = [node(n, keeps=(run_dir("r1", **marks),), status=status(n, healthy=n == 1 or is_healthy)) for n in (1, 2)]
+    nodes = [
+        node(n, run_dirs=(run_dir("r1", **marks),), status=status(n, healthy=n == 1 or is_healthy)) for n in (1, 2)
+    ]
     assert revision.has_member_failed_since(survey(*nodes), "r1") is has_failed
 
 
@@ -73,7 +75,7 @@ def member(number, state, kind):
     ran = frozenset({container().id} if state == "ran" else ())
     unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "docker start -a etcd", active=state == "unit")
     units = (unit, replace(unit, name="unused.service", active=False))
-    return node(number, log(number, [(2, 20)]), keeps=(run_dir("r1", kind, ran=ran),), starters=units)
+    return node(number, log(number, [(2, 20)]), run_dirs=(run_dir("r1", kind, ran=ran),), starters=units)
 
 
 @pytest.mark.parametrize(
@@ -107,7 +109,7 @@ def test_after_the_handover_an_undo_starts_only_the_members_that_the_raise_does_
     marks = {"containers": True, "names": {STOPPED[0].id: "etcd"}, "ran": frozenset({STOPPED[0].id})}
     undoing, raising = run_dir("r1", undoing=True, **marks), run_dir("r2", "reset", "r1", finished=is_over)
     run_dirs = {1: (undoing, raising), 2: (undoing,)}
-    seen = survey(*(node(n, log(n, [(2, 20)]), containers=STOPPED, keeps=kept) for n, kept in run_dirs.items()))
+    seen = survey(*(node(n, log(n, [(2, 20)]), containers=STOPPED, run_dirs=kept) for n, kept in run_dirs.items()))
     by_host = {each.name: undoing for each in seen.nodes}
     plan = planner._plan_undo_after_handover(seen, "r1", by_host, seen.nodes, run_by_id(seen, "r2"))
     started = {step.node for stage in plan.stages for step in stage.steps if isinstance(step, PutContainerBack)}

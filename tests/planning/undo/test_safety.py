@@ -39,8 +39,8 @@ PATH = f"/var/lib/etcd.fleetrecover/{RUN}"
 def kept(survey: Survey, name: str, **parts: object) -> Survey:
     """Return the survey with these changes to the run's directory on one node."""
     node = survey.node(name)
-    keeps = tuple(replace(k, **parts) if k.run == RUN else k for k in node.run_dirs)  # type: ignore[arg-type]
-    return with_node(survey, name, keeps=keeps)
+    run_dirs = tuple(replace(k, **parts) if k.run == RUN else k for k in node.run_dirs)  # type: ignore[arg-type]
+    return with_node(survey, name, run_dirs=run_dirs)
 
 
 def serving(survey: Survey, revision: int, commit: int = 50) -> Survey:
@@ -70,7 +70,7 @@ def test_with_the_survivor_unreachable_the_writes_since_the_run_are_unknown() ->
 
 def test_without_the_survivors_run_record_the_writes_since_the_run_are_unknown() -> None:
     seen = recovered().survey()
-    assert estimate_undo_loss_and_gain(with_node(seen, "n1", keeps=()), RUN, "reset", seen.nodes).revisions is None
+    assert estimate_undo_loss_and_gain(with_node(seen, "n1", run_dirs=()), RUN, "reset", seen.nodes).revisions is None
     assert u.make_undo_plan(seen, RUN).written_since is not None
 
 
@@ -101,8 +101,8 @@ def test_a_backup_is_compared_with_the_most_advanced_member() -> None:
 @pytest.mark.parametrize("parts", [{"original": True}, {"discarded": ("d",)}, {"withdrawn": ("w",)}])
 def test_an_uninspected_backup_counts_as_unknown(parts: dict[str, Any]) -> None:
     keep = RunDir(RUN, PATH, None, **parts)
-    assert compare_backups_with_cluster(survey(surveys.node(1, keeps=(keep,))), RUN).unknown
-    assert not compare_backups_with_cluster(survey(surveys.node(1, keeps=(RunDir(RUN, PATH, None),))), RUN).unknown
+    assert compare_backups_with_cluster(survey(surveys.node(1, run_dirs=(keep,))), RUN).unknown
+    assert not compare_backups_with_cluster(survey(surveys.node(1, run_dirs=(RunDir(RUN, PATH, None),))), RUN).unknown
 
 
 def test_a_run_that_never_served_loses_nothing() -> None:
@@ -114,7 +114,12 @@ def test_only_members_of_the_recovered_cluster_count_as_what_was_written_since()
     """A host that was declared dead returns at revision 76, and the undo recovers those writes."""
     survey = recovered().survey()
     back = replace(
-        survey.node("n3"), status=None, db=database_at(76), keeps=(), members=None, log=replace_id(survey.node("n3"), 3)
+        survey.node("n3"),
+        status=None,
+        db=database_at(76),
+        run_dirs=(),
+        members=None,
+        log=replace_id(survey.node("n3"), 3),
     )
     survey = replace(survey, nodes=(*survey.nodes[:2], back))
     plan = u.make_undo_plan(survey, RUN)
@@ -161,7 +166,7 @@ def repaired(revision: int) -> Survey:
         keep = survey.node(name).run_dir(RUN)
         assert keep is not None
         assert keep.manifest is not None
-        survey = kept(survey, name, pin=replace(keep.manifest, kind="repair"), proof=None, no_data=False)
+        survey = kept(survey, name, manifest=replace(keep.manifest, kind="repair"), proof=None, no_data=False)
     return kept(survey, "n1", kept=(original(revision),))
 
 
@@ -227,7 +232,7 @@ def started(plan: u.UndoPlan) -> list[list[str]]:
 def running_before(fleet: UndoFleet) -> UndoFleet:
     """As if every container had run before the run."""
     for node in fleet.nodes:
-        node.keeps[RUN] = replace(node.keeps[RUN], ran=frozenset(node.keeps[RUN].names))
+        node.run_dirs[RUN] = replace(node.run_dirs[RUN], ran=frozenset(node.run_dirs[RUN].names))
     return fleet
 
 
@@ -295,7 +300,7 @@ def test_a_newly_bootstrapped_quorum_is_not_started_despite_a_higher_commit_inde
 def test_an_unreadable_disk_is_not_taken_for_an_empty_one() -> None:
     survey = kept(three_originals(20, 23, 23), "n1", kept=(KeptData(f"{PATH}/original", problem="corrupt"),))
     assert u.make_undo_plan(survey, RUN).held_back == {}
-    survey = with_node(recovered().survey(), "n2", data=None, keeps=())
+    survey = with_node(recovered().survey(), "n2", data=None, run_dirs=())
     assert "n2" not in decide_start_order(survey, RUN, survey.nodes).not_these
 
 
@@ -342,7 +347,7 @@ def test_cleaning_several_runs_is_refused_beforehand_with_a_value_that_covers_th
     survey = kept(recovered().survey(), "n1", kept=(original(45),))
     [first] = survey.node("n1").run_dirs
     blind = KeptData(f"{PATH}/discarded-1", problem="not a WAL")
-    survey = with_node(survey, "n1", keeps=(first, replace(first, run="r9", kept=(original(61), blind))))
+    survey = with_node(survey, "n1", run_dirs=(first, replace(first, run="r9", kept=(original(61), blind))))
     with pytest.raises(Refused, match=r"run r9: .* 31 revisions ahead") as told:
         refuse_any_unaccepted_loss(survey, (RUN, "r9"), AcceptedLoss(15))
     assert (told.value.hint or "").endswith("fleetrecover clean --finished --accept-loss 31,unknown`")
@@ -391,21 +396,21 @@ def test_a_later_run_that_is_undone_does_not_block_an_undo() -> None:
     fleet = recovered()
     younger = "r20270101T000000Z-ffff"
     for node in fleet.nodes:
-        node.keeps[younger] = replace(node.keeps[RUN], run=younger, undone=True, original=False)
+        node.run_dirs[younger] = replace(node.run_dirs[RUN], run=younger, undone=True, original=False)
     assert u.make_undo_plan(fleet.survey(), RUN).nodes == ("n1", "n2", "n3")
     seen = kept(fleet.survey(), "n2", no_data=False)  # it only had its container exchanged
     before = replace(seen.node("n2").run_dirs[0], run="r20250101T000000Z-0000", names={}, finished=True)
-    after = with_node(seen, "n2", keeps=(before, *seen.node("n2").run_dirs))
+    after = with_node(seen, "n2", run_dirs=(before, *seen.node("n2").run_dirs))
     assert u.make_undo_plan(after, RUN).stages == u.make_undo_plan(seen, RUN).stages
 
 
 def test_a_later_run_on_nodes_where_this_one_is_undone_need_not_be_undone_first() -> None:
     """The undo missed a node that was off, and another run has since recovered the others."""
     fleet = recovered()
-    younger = RunDir("r20270101T000000Z-ffff", "/x", fleet.nodes[0].keeps[RUN].manifest, containers=True)
+    younger = RunDir("r20270101T000000Z-ffff", "/x", fleet.nodes[0].run_dirs[RUN].manifest, containers=True)
     for node in fleet.nodes[1:]:
-        node.keeps[RUN] = replace(node.keeps[RUN], undone=True)
-        node.keeps[younger.run] = younger
+        node.run_dirs[RUN] = replace(node.run_dirs[RUN], undone=True)
+        node.run_dirs[younger.run] = younger
     with pytest.raises(Refused, match="n2, n3 joined after run"):
         u.make_undo_plan(fleet.survey(), RUN)
     back = with_node(fleet.survey(), "n1", status=None, members=None)
@@ -424,7 +429,7 @@ def disk(
 ) -> NodeFacts:
     """Return a host whose etcd is down, with data at this revision, commit index and last index."""
     mine = log(number, [(2, last or commit)], commit=commit)
-    found = surveys.node(number, mine, db=database_at(revision), keeps=(keep,) if keep else ())
+    found = surveys.node(number, mine, db=database_at(revision), run_dirs=(keep,) if keep else ())
     found = replace(found, containers=(surveys.container(state="running" if "status" in more else "exited"),))
     return replace(found, **more)  # type: ignore[arg-type]
 
@@ -482,7 +487,7 @@ def test_undoing_a_repair_while_others_serve_loses_nothing_and_gains_the_backups
         assert estimate_undo_loss_and_gain(survey(down, aside), RUN, "repair", todo) == UndoChange(0, None, 1), (
             "99 is not in place"
         )
-    gone = replace(out, keeps=(its(),))
+    gone = replace(out, run_dirs=(its(),))
     assert estimate_undo_loss_and_gain(survey(gone, serves(2, 40)), RUN, "repair", [gone]) == UndoChange(0)
 
 
@@ -546,7 +551,9 @@ def test_a_reset_copy_that_is_not_installed_yet_has_no_writes_to_lose() -> None:
 
 def test_a_repair_that_became_a_reset_takes_its_survivor_from_the_reset_record() -> None:
     """A node that has been unreachable since the repair records no survivor."""
-    early = bare(disk(2, 1, keep=replace(its(original=True), pin=RunManifest(RUN, "prod", "", "2026-01-01", "repair"))))
+    early = bare(
+        disk(2, 1, keep=replace(its(original=True), manifest=RunManifest(RUN, "prod", "", "2026-01-01", "repair")))
+    )
     assert estimate_undo_loss_and_gain(survey(early, CHIEF), RUN, "reset", [early, CHIEF]) == UndoChange(5, 6)
 
 
@@ -643,7 +650,7 @@ def test_a_restored_member_is_not_started_beside_members_that_serve_without_its_
     found = decide_start_order(survey(ahead, behind, disk(3, 30, 60)), RUN, [ahead])
     assert found.first is None
     assert found.not_these["etcd1"].startswith("etcd2 would keep serving without the writes of etcd1")
-    moved = replace(behind, keeps=(its(original=True, kept=(part("original", 30, 20),)),))
+    moved = replace(behind, run_dirs=(its(original=True, kept=(part("original", 30, 20),)),))
     for other in (moved, disk(2, 30, keep=keep)):
         assert decide_start_order(survey(ahead, other, disk(3, 30, 60)), RUN, [ahead]) == StartOrder("etcd1")
 

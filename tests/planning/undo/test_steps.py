@@ -38,7 +38,7 @@ def held(unit: Supervisor) -> Supervisor:
 def host(*there: Container, number: int = 1, units: tuple[Supervisor, ...] = (), **more: Any) -> NodeFacts:
     """Return a host on which the run has staged a copy and left the data in place, unless `more` says otherwise."""
     run_dir = recorded_run(**({"work": True} | more))
-    return node(number, log(number, [(2, 9)]), containers=there, starters=units, keeps=(run_dir,))
+    return node(number, log(number, [(2, 9)]), containers=there, starters=units, run_dirs=(run_dir,))
 
 
 def moved(*there: Container, commit: int = 9, **more: Any) -> NodeFacts:
@@ -133,7 +133,7 @@ def test_kubernetes_is_stopped_on_all_hosts_if_a_restore_is_rolled_back_on_any(
     kind: str, original: bool, quiet: list[str]
 ) -> None:
     plan = undo(host(RUNNING_ETCD, kind=kind, original=original), host(RUNNING_ETCD, number=2, kind=kind))
-    assert [step.node for step in steps(plan, s.StopNeighbours)] == quiet
+    assert [step.node for step in steps(plan, s.StopDependents)] == quiet
 
 
 # --- what is put back ---

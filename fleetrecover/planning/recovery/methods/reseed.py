@@ -71,14 +71,14 @@ from fleetrecover.planning.recovery.methods.routes import find_direct_copy_route
 from fleetrecover.planning.recovery.methods.salvage import rebuild_damaged_data_stage
 from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run, unused_discard_dir_name
 from fleetrecover.steps import (
-    AdoptSeed,
     AwaitQuorum,
+    BackUpData,
     BootSeed,
     BumpBooted,
     BumpSeed,
     EnsureImage,
+    InstallSeed,
     IsolatedCopy,
-    KeepData,
     ProveSeed,
     SeedData,
     Stage,
@@ -310,7 +310,7 @@ def _back_up_data_steps(ctx: PlanContext, node: NodeFacts) -> list[Step]:
         return []
     run_dir = ctx.run_dir(node)
     part = unused_discard_dir_name(ctx, node) if run_dir is not None and run_dir.original else "original"
-    return [KeepData(*ctx.step_location(node), part=part)]
+    return [BackUpData(*ctx.step_location(node), part=part)]
 
 
 def _seed_data_step(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> SeedData:
@@ -329,7 +329,7 @@ def _seed_data_step(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) ->
         owner=choose_data_owner(own.spec if own else None, node, [ctx.survivor_node]),
         mode=data.mode if data is not None and absent else "",
         label=data.label if data is not None and absent else "",
-        quarantine=()
+        isolated_containers=()
         if node is ctx.survivor_node
         else existing_isolated_containers(ctx, node),  # the survivor's isolated copy may be running
         part=reseed.part,
@@ -389,7 +389,7 @@ def _boot_isolated_step(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -
         seed=copy.seed,
         end=reseed.log.last,
         need=max_seed_bytes(survivor),
-        quarantine=isolated_container_names(ctx, survivor),
+        isolated_containers=isolated_container_names(ctx, survivor),
         itself=itself,
         part=reseed.part,
     )
@@ -399,7 +399,7 @@ def _build_isolated_copy(ctx: PlanContext, part: str, seed: Seed, *, snapshots: 
     """Return a copy under the survivor's definition, without a network. With `snapshots`, it writes a .snap file at once."""
     survivor = ctx.survivor_node
     name = ctx.run_paths(survivor).isolated_container_name(ctx.instance_name(survivor) + suffix)
-    spec = ctx.runtime(survivor).quarantined(
+    spec = ctx.runtime(survivor).isolated(
         require_rewritable_definition(ctx, survivor, require_instance(ctx, survivor)),
         name=name,
         data=ctx.run_paths(survivor).path_of(part),
@@ -424,7 +424,7 @@ def _bump_revision_stage(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Stage | 
         need=max_seed_bytes(survivor),
         bump=ctx.revision_bump,
         part=reseed.part,
-        quarantine=existing_isolated_containers(ctx, survivor),
+        isolated_containers=existing_isolated_containers(ctx, survivor),
     )
     log = replace(reseed.log, last=Position(padded.term, padded.new_last_index))
     bumped = replace(reseed, part=BUMPED, log=log, term=reseed.term + CAMPAIGNS)
@@ -444,13 +444,13 @@ def _install_staged_data_step(ctx: PlanContext, host: str, member: ClusterMember
     """Return the step that checks a host's staged data and puts it in place."""
     node = ctx.survey.node(host)
     cluster = ctx.survivor_node.log.cluster_id if ctx.survivor_node.log is not None else 0
-    return AdoptSeed(
+    return InstallSeed(
         *ctx.step_location(node),
         member_id=member.id,
         cluster_id=cluster,
         term=term,
         index=index,
-        quarantine=isolated_container_names(ctx, node),
+        isolated_containers=isolated_container_names(ctx, node),
         foreign_server=server_directory_with_foreign_ca(ctx.survey, node, ctx.survivor_node),
     )
 

@@ -11,13 +11,13 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
-    AdoptSeed,
     AwaitQuorum,
+    BackUpData,
     BootSeed,
     BumpBooted,
     BumpSeed,
     Fence,
-    KeepData,
+    InstallSeed,
     ProveSeed,
     SeedData,
     Stage,
@@ -49,17 +49,17 @@ def _check_order_until_quorum(fleet: Fleet, steps: Sequence[Step]) -> None:
     made: set[str] = set()
     seeded = _nodes_with_step_kinds(steps, SeedData)
     for step in steps:
-        if isinstance(step, SeedData | BootSeed | KeepData | Fence) and begun & {*STARTS}:
+        if isinstance(step, SeedData | BootSeed | BackUpData | Fence) and begun & {*STARTS}:
             raise FleetRecoverError(
                 _("invariant broken: {node}'s data would be touched after another was started", node=step.node)
             )
-        if isinstance(step, SeedData) and AdoptSeed in begun:
+        if isinstance(step, SeedData) and InstallSeed in begun:
             raise FleetRecoverError(
                 _("invariant broken: {node}'s data would be staged after another's was installed", node=step.node)
             )
-        if isinstance(step, AdoptSeed) and seeded and (ProveSeed not in begun or step.node not in seeded):
+        if isinstance(step, InstallSeed) and seeded and (ProveSeed not in begun or step.node not in seeded):
             raise FleetRecoverError(_("invariant broken: {node} would get data that was not verified", node=step.node))
-        if isinstance(step, AdoptSeed) and begun & {*STARTS}:
+        if isinstance(step, InstallSeed) and begun & {*STARTS}:
             raise FleetRecoverError(
                 _("invariant broken: {node} would get its data after another was started", node=step.node)
             )
@@ -78,7 +78,7 @@ def _check_order_until_quorum(fleet: Fleet, steps: Sequence[Step]) -> None:
             begun.discard(BootSeed)  # it removes the booted copy
         begun.add(type(step))
         made |= {step.node} if isinstance(step, SeedData) else set()
-    if seeded and not seeded == _nodes_with_step_kinds(steps, AdoptSeed) == _nodes_with_step_kinds(steps, *STARTS):
+    if seeded and not seeded == _nodes_with_step_kinds(steps, InstallSeed) == _nodes_with_step_kinds(steps, *STARTS):
         raise FleetRecoverError(_("invariant broken: some members would start with different data than the rest"))
 
 
@@ -93,11 +93,11 @@ def _check_late_member_order(before: Sequence[Step], after: Sequence[Step]) -> N
     seeds = [step for step in before if isinstance(step, SeedData)]
     if seeds and len({step.seed.node_id for step in seeds} & seeds[0].voters) < quorum(len(seeds[0].voters)):
         raise FleetRecoverError(_("invariant broken: fewer than a quorum would be started"))
-    for name in _nodes_with_step_kinds(after, SeedData, AdoptSeed, *STARTS):
+    for name in _nodes_with_step_kinds(after, SeedData, InstallSeed, *STARTS):
         does = [type(step) for step in after if step.node == name]
         if (
             name in _nodes_with_step_kinds(before, *STARTS)
-            or does[:-1] != [SeedData, AdoptSeed]
+            or does[:-1] != [SeedData, InstallSeed]
             or does[-1] not in STARTS
         ):
             raise FleetRecoverError(

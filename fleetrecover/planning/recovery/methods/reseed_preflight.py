@@ -478,7 +478,7 @@ def _why_cannot_derive_definition(survey: Survey, node: NodeFacts, member: Clust
         return _("{survivor} runs etcd in another way", survivor=survivor.name)
     if rt.within(model.spec):
         return _("{program} has to be installed there first", program=rt.within(model.spec))
-    if left := [c.name for c in node.containers if c.role is not Role.QUARANTINE]:
+    if left := [c.name for c in node.containers if c.role is not Role.ISOLATED]:
         return _("an unfinished run left {left} there", left=left[0])
     try:
         spec, __ = derive_reseed_definition(survey, node, survivor, model.spec)

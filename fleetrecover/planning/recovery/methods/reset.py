@@ -58,13 +58,13 @@ from fleetrecover.planning.space import (
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
     AddMember,
-    Adopt,
+    BackUpData,
     CopyData,
+    InstallCopy,
     Join,
-    KeepData,
     KeepElsewhere,
-    Quarantine,
     RaiseCommit,
+    ResetInIsolation,
     Stage,
     StartOriginal,
     StartRebuilt,
@@ -135,10 +135,10 @@ def check(plan: Plan, fleet: Fleet) -> None:
     starts = [s for s in plan.steps if isinstance(s, StartOriginal | StartRebuilt) and s.node == plan.survivor]
     started = not starts
     for step in plan.steps:
-        if isinstance(step, Quarantine):
-            runtime_of(fleet, step.node).check_quarantine(step.spec)
+        if isinstance(step, ResetInIsolation):
+            runtime_of(fleet, step.node).check_isolation(step.spec)
         started = started or step in starts
-        if isinstance(step, KeepData):
+        if isinstance(step, BackUpData):
             backed_up.add(step.node)
         if isinstance(step, CopyData) and not plan.resumed and step.node not in backed_up:
             raise FleetRecoverError(
@@ -230,9 +230,9 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
     if needs_work_dir_backup(ctx, node, run_dir):
         steps.append(work_dir_backup_step(ctx, node, run_dir, paths, data))
     elif not kept:
-        steps.append(KeepData(node.name, paths, data))
+        steps.append(BackUpData(node.name, paths, data))
     elif has_member:
-        steps.append(KeepData(node.name, paths, data, part=unused_discard_dir_name(ctx, node)))
+        steps.append(BackUpData(node.name, paths, data, part=unused_discard_dir_name(ctx, node)))
     proven = run_dir is not None and run_dir.reset and run_dir.proof is not None
     if not proven:
         isolated = _isolated_reset_step(ctx, node, node.log, spec, paths, data)
@@ -248,7 +248,7 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
                         data,
                         need=need,
                         reflink=reflink,
-                        quarantine=isolated_container_names(ctx, node),
+                        isolated_containers=isolated_container_names(ctx, node),
                         first_segment=first,
                     )
                 )
@@ -267,7 +267,7 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
             isolated = replace(isolated, term=0)
         steps.append(isolated)
     # An interruption right after the verification leaves the isolated container behind.
-    steps.append(Adopt(node.name, paths, data, quarantine=isolated_container_names(ctx, node)))
+    steps.append(InstallCopy(node.name, paths, data, isolated_containers=isolated_container_names(ctx, node)))
     return steps
 
 
@@ -282,10 +282,10 @@ def _choose_reset_term(ctx: PlanContext) -> int:
 
 def _isolated_reset_step(
     ctx: PlanContext, node: NodeFacts, log: Log, spec: Definition, paths: RunPaths, data: str
-) -> Quarantine:
+) -> ResetInIsolation:
     """Return the step that runs --force-new-cluster on the copy in an isolated container."""
     name = paths.isolated_container_name(ctx.instance_name(node))
-    shaped = ctx.runtime(node).quarantined(
+    shaped = ctx.runtime(node).isolated(
         spec,
         name=name,
         data=paths.path_of("booted"),
@@ -298,7 +298,7 @@ def _isolated_reset_step(
     lists_keys = not can_hash_at_compact_revision(etcd_version_of(ctx.survey, node))
     # The final verification may lack the permission to list every key.
     comparable = not (lists_keys and node.db is not None and node.db.auth_enabled)
-    return Quarantine(
+    return ResetInIsolation(
         node.name,
         paths,
         data,

@@ -9,7 +9,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.planning.recovery.methods.registry import REGISTRY
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.steps import KeepData, build_stage
+from fleetrecover.steps import BackUpData, build_stage
 from tests.fakes.nodes import FakeFleet
 
 
@@ -24,7 +24,7 @@ def register(monkeypatch, refusals=()):
     method = SimpleNamespace(
         refusals=lambda _: refusals,
         stages=lambda ctx: (
-            [build_stage("salvage", "Salvage", [[KeepData(*ctx.step_location(ctx.survivor_node))]])],
+            [build_stage("salvage", "Salvage", [[BackUpData(*ctx.step_location(ctx.survivor_node))]])],
             [],
         ),
         check=lambda made, _: checked.append(made),
@@ -37,7 +37,7 @@ def test_a_registered_method_plans_and_checks_the_recovery(monkeypatch):
     checked = register(monkeypatch)
     made = plan(FakeFleet.broken(3, wiped=2).survey(), method="salvage")
     assert made.method.name == "salvage"
-    assert [(type(step), step.node) for step in made.steps] == [(KeepData, "n1")]
+    assert [(type(step), step.node) for step in made.steps] == [(BackUpData, "n1")]
     assert checked == [made]
 
 

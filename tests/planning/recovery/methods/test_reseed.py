@@ -47,10 +47,10 @@ from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import (
-    AdoptSeed,
     AwaitQuorum,
     BootSeed,
     BumpSeed,
+    InstallSeed,
     Join,
     ProveSeed,
     SeedData,
@@ -202,8 +202,8 @@ def test_data_staged_by_an_earlier_attempt_counts_as_free_space() -> None:
     assert isinstance(build_reseed_spec(tight, RESEED_OPTIONS, "n1"), ReseedSpec)
     after = with_data_dir(survey, "n3", free=enough - max_seed_bytes(survey.node("n1")))
     assert not isinstance(build_reseed_spec(after, RESEED_OPTIONS, "n1"), ReseedSpec)
-    pin = RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED)
-    half = with_node(after, "n3", keeps=(RunDir("r1", "/k/r1", pin, original=True, work=True, bytes=10**9),))
+    manifest = RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED)
+    half = with_node(after, "n3", run_dirs=(RunDir("r1", "/k/r1", manifest, original=True, work=True, bytes=10**9),))
     assert isinstance(build_reseed_spec(half, RESEED_OPTIONS, "n1"), ReseedSpec)
 
 
@@ -227,7 +227,7 @@ def test_an_auto_remove_container_refuses_a_reseed_only_if_it_would_be_stopped()
 
 def test_only_copies_staged_by_a_reseed_count_as_free_space() -> None:
     survey = stopped_survey(3, 1)
-    wanted, pin = (
+    wanted, manifest = (
         max_seed_bytes(survey.node("n1")),
         RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED),
     )
@@ -237,10 +237,10 @@ def test_only_copies_staged_by_a_reseed_count_as_free_space() -> None:
         (RESEED, {"original": True}, 0),
         ("reset", {"work": True, "booted": True}, 0),
     ):
-        keep = RunDir("r1", "/k/r1", replace(pin, method=method), bytes=10**9, **parts)  # type: ignore[arg-type]
+        keep = RunDir("r1", "/k/r1", replace(manifest, method=method), bytes=10**9, **parts)  # type: ignore[arg-type]
         enough = wanted + WAL_SEGMENT - copies * wanted
         for free, good in ((enough, True), (enough - 1, False)):
-            there = with_node(with_data_dir(survey, "n3", free=free), "n3", keeps=(keep,))
+            there = with_node(with_data_dir(survey, "n3", free=free), "n3", run_dirs=(keep,))
             assert isinstance(build_reseed_spec(there, RESEED_OPTIONS, "n1"), ReseedSpec) is good
 
 
@@ -371,7 +371,7 @@ def test_a_reseed_never_falls_back_to_a_reset_while_it_awaits_quorum() -> None:
         survey = with_node(survey, name, containers=(own, left))
     plan = make_plan(survey, diagnose(survey, RESEED_OPTIONS), RESEED_OPTIONS, run="r1", started="")
     assert [step.else_reset for step in plan.steps if isinstance(step, AwaitQuorum)] == [False]
-    seeds = {step.node: step.quarantine for step in plan.steps if isinstance(step, SeedData)}
+    seeds = {step.node: step.isolated_containers for step in plan.steps if isinstance(step, SeedData)}
     assert seeds == {"n1": (), "n2": ("q",), "n3": ()}
 
 
@@ -397,7 +397,7 @@ def test_an_ordinary_cluster_is_reseeded_on_its_reachable_members() -> None:
         found = build_reseed_spec(survey, RecoverOptions(gone, method=RESEED), "n1")
         assert isinstance(found, ReseedSpec), found
         assert {heir.host: heir.member.id for heir in found.heirs} == {f"n{n}": n for n in range(1, nodes - dead + 1)}
-        assert {seat.id for seat in found.removed} == set(range(nodes - dead + 1, nodes + 1))
+        assert {member.id for member in found.removed} == set(range(nodes - dead + 1, nodes + 1))
         assert found.voters == set(range(1, nodes - dead + 1))
         assert found.last_index == found.log.last.index + dead
         for heir in found.heirs:
@@ -426,7 +426,7 @@ def test_an_unreachable_or_dead_member_is_removed() -> None:
     ):
         found = build_reseed_spec(seen, wish, "n1")
         assert isinstance(found, ReseedSpec)
-        assert (found.hosts, [seat.id for seat in found.removed]) == (("n1", "n2"), [3])
+        assert (found.hosts, [member.id for member in found.removed]) == (("n1", "n2"), [3])
         assert isinstance(build_reseed_spec(with_log(seen, "n3", node_id=2), wish, "n1"), ReseedSpec) is (seen is away)
 
 
@@ -489,7 +489,7 @@ def test_every_reseed_step_has_a_description_and_a_timeout_unless_it_copies_or_b
     wish = RecoverOptions(frozenset({"n5"}), method=RESEED)
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r1", started="")
     kinds = {type(step) for step in plan.steps}
-    assert {BootSeed, SeedData, ProveSeed, AdoptSeed, StartOriginal} <= kinds
+    assert {BootSeed, SeedData, ProveSeed, InstallSeed, StartOriginal} <= kinds
     for step in plan.steps:
         told = step.explain(Containers())
         assert told.title and step_display_name(step)
@@ -628,7 +628,7 @@ def test_writable_first_needs_a_quorum_and_the_same_data_for_later_members() -> 
     follow = plan.find_stage("follow")
     assert follow is not None
     one, other = follow.lanes
-    assert [type(step) for step in one] == [SeedData, AdoptSeed, StartOriginal]
+    assert [type(step) for step in one] == [SeedData, InstallSeed, StartOriginal]
     for lanes in ([one[1:], other], [[*one[:1], *one[2:]], other], [one, other, one[2:]]):
         with pytest.raises(FleetRecoverError, match="n4 would start later with different data than the rest"):
             check_reseed_invariants(survey.fleet, replaced(plan, "follow", *lanes))
@@ -687,7 +687,7 @@ def test_the_methods_are_compared_by_duration_only_while_both_are_possible() -> 
         large = with_data_dir(large, node.name, free=10**11)
     moved = RunDir("r1", "/k/r1", RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset"), original=True)
     assert compared(large)
-    assert not compared(with_node(large, "n1", keeps=(moved,)))
+    assert not compared(with_node(large, "n1", run_dirs=(moved,)))
     assert not compared(with_container(large, "n2", image="etcd:latest", image_id="sha256:other")), (
         "it cannot be reseeded"
     )

@@ -23,7 +23,7 @@ from fleetrecover.planning.recovery.methods.reseed import has_seeded_data, resum
 from fleetrecover.planning.recovery.methods.reseed_preflight import Refusal, build_reseed_spec
 from fleetrecover.planning.recovery.methods.selection import choose_reseed_or_reset
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
-from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, OpenRun as OpenStep, SeedData, StartOriginal
+from fleetrecover.steps import AddMember, Fence, InstallSeed, Join, OpenRun as OpenStep, SeedData, StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import BY_SIZE, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
 from tests.planning.builders import run_stages
@@ -122,7 +122,7 @@ def test_every_reachable_host_gets_the_survivors_wal_under_its_own_member_id(nod
     assert not [step for step in plan.steps if isinstance(step, AddMember | Join)]
     started = [step for step in plan.steps if isinstance(step, StartOriginal)]
     assert {step.node for step in started} == {node.name for node in at_hand}
-    adopted = [step.node for step in plan.steps if isinstance(step, AdoptSeed)]
+    adopted = [step.node for step in plan.steps if isinstance(step, InstallSeed)]
     assert adopted[0] == "n1"
 
 
@@ -132,17 +132,17 @@ def test_data_counts_as_seeded_only_if_installed_with_the_new_term_and_the_membe
     ctx = PlanContext.from_diagnosis(
         survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish
     )
-    second, seat = seen.node("n2"), ClusterMember(2, "", (), False, "n2")
+    second, member = seen.node("n2"), ClusterMember(2, "", (), False, "n2")
     assert second.log is not None and second.data is not None
     made = replace(second, log=replace(second.log, hard_state=replace(second.log.hard_state, term=9)))
     proof = Proof(30, 7, 0, 1, 9, "3.4.23", term=9)
 
-    def stands(node: NodeFacts, seat: ClusterMember = seat) -> bool:
-        return has_seeded_data(replace(ctx, survivor="n1"), node, seat, proof)
+    def stands(node: NodeFacts, member: ClusterMember = member) -> bool:
+        return has_seeded_data(replace(ctx, survivor="n1"), node, member, proof)
 
     assert stands(made)
     assert not stands(second)
-    assert not stands(made, replace(seat, id=3))
+    assert not stands(made, replace(member, id=3))
     assert not stands(replace(made, log=None))
     assert not stands(replace(made, data=replace(second.data, has_member=False)))
 
@@ -345,9 +345,12 @@ def test_the_method_is_recorded_in_the_run_manifest_on_every_host() -> None:
     assert plan is not None
     for step in all_steps(plan):
         fleet.do([step])
-    pins = [keep.manifest for node in fleet.nodes for keep in node.keeps.values()]
-    assert len(pins) == 3
-    assert all(isinstance(pin, RunManifest) and (pin.method, pin.kind) == (RESEED, "reset") for pin in pins)
+    manifests = [keep.manifest for node in fleet.nodes for keep in node.run_dirs.values()]
+    assert len(manifests) == 3
+    assert all(
+        isinstance(manifest, RunManifest) and (manifest.method, manifest.kind) == (RESEED, "reset")
+        for manifest in manifests
+    )
 
 
 def test_k3s_servers_are_only_reseeded_and_never_reset() -> None:
