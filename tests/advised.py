@@ -76,7 +76,7 @@ def _functions(owner):
 BUILT_ELSEWHERE = {
     "mv $aside $manifest": "commands/scripts/controller-manager.sh",
     "$(supervisor) start $FR_NAME": "commands/scripts/controller-manager.sh",
-    "format_retain_volumes_command": "diagnosis/terminating.py",
+    "format_retain_volumes_command": "history/terminating.py",
     "printf '%s": "remote/host_keys.py",
 }
 """Commands that are put together in a way that the search cannot follow: a piece of their source, and its file."""

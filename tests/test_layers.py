@@ -24,7 +24,9 @@ LAYERS = (
         "inventory",
         "remote",
         "checks",
+        "endings",
         "planning",
+        "history",
         "diagnosis",
         "survivor",
         "kubernetes",
@@ -298,7 +300,7 @@ def test_only_commands_and_the_lab_build_a_remote_command():
 
 def test_the_layers_that_decide_and_apply_spell_no_remote_command():
     """They name a step or ask the runtime, so that what is shown is what is run."""
-    layers = ("flows", "apply", "checks", "planning", "survivor", "kubernetes", "cluster")
+    layers = ("flows", "apply", "checks", "endings", "planning", "history", "survivor", "kubernetes", "cluster")
     spelled = {module: commands_spelled(tree_of(MODULES[module])) for module in modules_of(*layers)}
     assert {module: texts for module, texts in spelled.items() if texts} == {}
 
@@ -349,7 +351,7 @@ def test_diagnosis_asks_replicas_and_runs_instead_of_reading_their_facts():
 
 
 def test_planners_and_step_handlers_inherit_no_behaviour_from_another_file():
-    for module in modules_of("planning", "apply"):
+    for module in modules_of("planning", "history", "apply"):
         ours = {
             alias.asname or alias.name
             for node in nodes_of(module, ast.ImportFrom)

@@ -4,7 +4,7 @@ import ast
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-FOLDERS = ("tests.planning.", "tests.flows.", "tests.cluster.", "tests.kubernetes.")
+FOLDERS = ("tests.planning.", "tests.flows.", "tests.cluster.", "tests.kubernetes.", "tests.history.", "tests.endings.")
 
 
 def imported_names(path):

@@ -18,13 +18,13 @@ from fleetrecover.commands import history as commands
 from fleetrecover.commands.base import Probe
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
+from fleetrecover.history.removals import is_heartbeat_key
+from fleetrecover.history.undelete.conflicts import Conflict, find_conflict, fingerprint_object
+from fleetrecover.history.undelete.order import split_into_transactions
+from fleetrecover.history.undelete.planner import UndeletePlan, format_key_name
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.objects import CLAIMS, CONFIG_MAPS, NODE_PORTS, SECRETS, SERVICES, VOLUMES
-from fleetrecover.kubernetes.removals import is_heartbeat_key
 from fleetrecover.language import _
-from fleetrecover.planning.undelete.conflicts import Conflict, find_conflict, fingerprint_object
-from fleetrecover.planning.undelete.order import split_into_transactions
-from fleetrecover.planning.undelete.planner import UndeletePlan, format_key_name
 from fleetrecover.survey.live import RunningMember
 
 _ATTEMPTS = 10

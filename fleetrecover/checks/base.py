@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from fleetrecover.diagnosis.finding import Finding, Severity, finding_codes_of_check
+from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Survey
-from fleetrecover.planning.conclusion import Conclusion
 
 _ORDER = (Severity.INFO, Severity.WARNING, Severity.ERROR)
 

@@ -8,8 +8,8 @@ from fleetrecover.checks.base import build_check_from_codes
 from fleetrecover.diagnosis import kubernetes
 from fleetrecover.diagnosis.finding import finding_codes_of_check, sort_by_severity
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.language import _
-from fleetrecover.planning.conclusion import Conclusion
 
 CHECK = build_check_from_codes(kubernetes.CHECK, _("Kubernetes API servers"), *finding_codes_of_check(kubernetes.CHECK))
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from fleetrecover.cluster.members import ClusterMember, logs_needed_for_all_writes, quorum
+from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.errors import InputError
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, join_text, ngettext, pluralize
-from fleetrecover.planning.conclusion import Conclusion
 
 
 @dataclass(frozen=True)

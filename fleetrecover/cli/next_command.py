@@ -15,6 +15,7 @@ from fleetrecover.cli.questions import describe_wrong_host_list
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggested_commands
+from fleetrecover.endings.triage import end_with_advice
 from fleetrecover.errors import (
     Degraded,
     FleetRecoverError,
@@ -32,7 +33,6 @@ from fleetrecover.language import _, ngettext
 from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.left_out import second_cluster_note
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.triage import end_with_advice
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.report.console import print_recovery_report
 from fleetrecover.report.ending import print_ending

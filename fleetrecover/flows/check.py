@@ -18,6 +18,7 @@ from fleetrecover.checks.without import assess_host_takedown
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.schedule import read_when_runs_stopped
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.errors import FleetRecoverError, InputError, RemoteError
 from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Survey
@@ -25,7 +26,6 @@ from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_r
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.records.journal import state_directory
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of

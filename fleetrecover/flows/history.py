@@ -23,7 +23,6 @@ from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.runs import list_runs
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
-from fleetrecover.diagnosis.terminating import list_terminating_objects
 from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.clock import (
@@ -36,13 +35,14 @@ from fleetrecover.etcd.clock import (
 )
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.pages import Ranges
-from fleetrecover.etcd.replay import Bump, replay_wal, require_wal_covers_index
-from fleetrecover.etcd.rewind import write_database, write_snapshot_at_revision
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.kubernetes.deletions import Deletion, list_deletions
+from fleetrecover.history.deletions import Deletion, list_deletions
+from fleetrecover.history.replay import Bump, replay_wal, require_wal_covers_index
+from fleetrecover.history.rewind import write_database, write_snapshot_at_revision
+from fleetrecover.history.terminating import list_terminating_objects
+from fleetrecover.history.undelete.lost_writes import LostWrites
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Transport
-from fleetrecover.planning.undelete.lost_writes import LostWrites
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import AHEAD, SnapshotRow

@@ -23,14 +23,11 @@ from fleetrecover.diagnosis.rules.histories import CLUSTER_BEHIND_DISK
 from fleetrecover.errors import FleetRecoverError, Refused, RemoteError
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
-from fleetrecover.etcd.replay import replay_wal
 from fleetrecover.etcd.requests import Grants, Request, read_leases_and_permissions
 from fleetrecover.facts import KeptData, NodeFacts, Survey
 from fleetrecover.flows.history import HistoryReader, OpenHistory, open_history_reader
-from fleetrecover.language import _, join_text
-from fleetrecover.language.message import join_paragraphs
-from fleetrecover.model import Transport
-from fleetrecover.planning.undelete.lost_writes import (
+from fleetrecover.history.replay import replay_wal
+from fleetrecover.history.undelete.lost_writes import (
     LostWrites,
     append_lost_keys,
     classify_lost_writes,
@@ -42,6 +39,9 @@ from fleetrecover.planning.undelete.lost_writes import (
     undelete_from_backup_advice,
     with_later_deletions_applied,
 )
+from fleetrecover.language import _, join_text
+from fleetrecover.language.message import join_paragraphs
+from fleetrecover.model import Transport
 from fleetrecover.snapshots.reach import query_member_files
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.snapshots.wal_copy import WalCopier

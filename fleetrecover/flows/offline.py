@@ -20,6 +20,7 @@ from fleetrecover.cluster.versions import oldest_running_version
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
+from fleetrecover.endings.conclusion import Conclusion, conclude_from_diagnosis
 from fleetrecover.errors import FleetRecoverError, InputError, Refused
 from fleetrecover.facts import RESET, Container, Hashes, NodeFacts, Survey
 from fleetrecover.flows.recovery.observe import (
@@ -31,7 +32,6 @@ from fleetrecover.flows.recovery.observe import (
 from fleetrecover.flows.salvage import check_data_files_for_damage
 from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.planning.conclusion import Conclusion, conclude_from_diagnosis
 from fleetrecover.planning.plan import Plan, RevisionAction
 from fleetrecover.records.redact import Redactor, map_strings, redact_survey
 from fleetrecover.runtime import Runtime, runtime_of

@@ -6,7 +6,7 @@ A Flow supplies the survey, the comparison of two surveys and the work. recover,
 - Nothing changes until the operator has confirmed, every node is locked, and a second survey matches what was
   confirmed. Without a prompt no time has passed, so a survey that was just taken is not repeated.
 - Everything after that is written to the run's journal, including an interruption, and the locks are released.
-- A run that stops is surveyed once more, and its error is worded from that survey by `planning.ending`.
+- A run that stops is surveyed once more, and its error is worded from that survey by `endings.run_advice`.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from fleetrecover.apply.events import Events
 from fleetrecover.apply.lease import NodeLease, build_lock_holder
 from fleetrecover.cluster.obstacles import cannot_write_run_files
 from fleetrecover.cluster.runs import run_paths
+from fleetrecover.endings.run_advice import FinalState, describe_stopped_run
 from fleetrecover.errors import (
     CheckFailed,
     FleetRecoverError,
@@ -37,7 +38,6 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.planning.ending import FinalState, describe_stopped_run
 from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
 from fleetrecover.survey.cache import ReadCache

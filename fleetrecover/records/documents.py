@@ -11,11 +11,11 @@ from fleetrecover.cluster.supervisors import first_supervisor_of
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Verification
+from fleetrecover.endings.conclusion import Excluded, explain_excluded_hosts
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Certificate, Container, DataDir, NodeFacts, Survey
 from fleetrecover.kubernetes.losses import Effect, Losses
-from fleetrecover.planning.conclusion import Excluded, explain_excluded_hosts
 from fleetrecover.planning.plan import Plan, RevisionChange
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.planning.recovery.methods.reseed import FOLLOW

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
+from fleetrecover.endings.conclusion import Excluded
+from fleetrecover.endings.run_advice import CLEAN_FINISHED
 from fleetrecover.errors import AGAIN, FleetRecoverError
 from fleetrecover.kubernetes.losses import Losses
-from fleetrecover.planning.conclusion import Excluded
-from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.planning.plan import RevisionChange
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.survivor.loss import LossWindow

@@ -17,13 +17,13 @@ from fleetrecover.diagnosis.kubernetes import READY, KubernetesHealth
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import other_etcd_unit_findings
 from fleetrecover.diagnosis.verification import CheckResult, Verification
+from fleetrecover.endings.triage import Ending, end_with_advice, end_with_diagnosis
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import UNMOUNTED, Certificate, NodeFacts, Survey
 from fleetrecover.language import Translated, _, code_to_message, format_text, join_text, pad_text, pluralize
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Fleet
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.triage import Ending, end_with_advice, end_with_diagnosis
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.advice import advice_without_recover, failed_check_advice
 from fleetrecover.report.confirmation import list_left_out_hosts, print_risks

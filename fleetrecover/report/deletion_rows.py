@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from fleetrecover.kubernetes.deletions import Deletion
+from fleetrecover.history.deletions import Deletion
+from fleetrecover.history.undelete.planner import format_key_name
 from fleetrecover.kubernetes.objects import (
     DEFINITIONS,
     DERIVED,
@@ -17,7 +18,6 @@ from fleetrecover.kubernetes.objects import (
     object_name_of,
 )
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
-from fleetrecover.planning.undelete.planner import format_key_name
 
 _MOST = 4
 """How many namespaces and objects a row names, if they fit."""

@@ -14,13 +14,13 @@ from fleetrecover.diagnosis.merging import merge_similar_findings
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
-from fleetrecover.facts import Survey
-from fleetrecover.language import _, join_text, ngettext, pluralize
-from fleetrecover.planning.conclusion import (
+from fleetrecover.endings.conclusion import (
     Conclusion,
 )
+from fleetrecover.endings.triage import Ending, as_fact, end_with_diagnosis, is_symptom, offers_restore
+from fleetrecover.facts import Survey
+from fleetrecover.language import _, join_text, ngettext, pluralize
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.triage import Ending, as_fact, end_with_diagnosis, is_symptom, offers_restore
 from fleetrecover.report.confirmation import print_summary
 from fleetrecover.report.console import (
     print_plan,

@@ -9,8 +9,8 @@ from rich.console import Console
 
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.merging import describe_finding
+from fleetrecover.endings.triage import Ending
 from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
-from fleetrecover.planning.triage import Ending
 from fleetrecover.report.fit import WHOLE, Cut, format_severity_counts, list_finding_cuts, print_to_fit_screen
 from fleetrecover.report.tables import print_instructions, print_wrapped
 

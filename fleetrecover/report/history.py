@@ -12,21 +12,21 @@ from rich.console import Console
 
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.diagnosis.terminating import Terminating
+from fleetrecover.history.deletions import Deletion, Scope
+from fleetrecover.history.object_lookup import ObjectVersion
+from fleetrecover.history.overwrites import Overwrite
+from fleetrecover.history.removals import find_erased_volume_key
+from fleetrecover.history.terminating import Terminating
+from fleetrecover.history.undelete.cautions import MAYBE_TOKEN, erased_volume_warning
+from fleetrecover.history.undelete.conflicts import Conflict
+from fleetrecover.history.undelete.history_listing import Listing, build_deletion_listing
+from fleetrecover.history.undelete.lost_writes import KeyNames
+from fleetrecover.history.undelete.planner import UndeletePlan, format_key_name
 from fleetrecover.kubernetes.content import OPAQUE
-from fleetrecover.kubernetes.deletions import Deletion, Scope
 from fleetrecover.kubernetes.losses import Losses
-from fleetrecover.kubernetes.object_lookup import ObjectVersion
 from fleetrecover.kubernetes.objects import DERIVED, NAMESPACES, WORKLOADS, object_kind_of
-from fleetrecover.kubernetes.overwrites import Overwrite
-from fleetrecover.kubernetes.removals import find_erased_volume_key
 from fleetrecover.language import _, format_text, join_text, pluralize
 from fleetrecover.language.message import map_fields
-from fleetrecover.planning.undelete.cautions import MAYBE_TOKEN, erased_volume_warning
-from fleetrecover.planning.undelete.conflicts import Conflict
-from fleetrecover.planning.undelete.history_listing import Listing, build_deletion_listing
-from fleetrecover.planning.undelete.lost_writes import KeyNames
-from fleetrecover.planning.undelete.planner import UndeletePlan, format_key_name
 from fleetrecover.records.documents import SCHEMA, losses_document
 from fleetrecover.report.deletion_rows import format_short_object_name, list_deletion_row_texts
 from fleetrecover.report.losses import lost_object_rows

@@ -12,10 +12,10 @@ from fleetrecover.cluster.histories import find_recoveries_that_lost_writes
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.endings.conclusion import REFUSED, find_blocking_cause
+from fleetrecover.endings.triage import end_with_diagnosis
 from fleetrecover.facts import TOO_LARGE, TOO_SLOW, UNMOUNTED, NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext, pad_text
-from fleetrecover.planning.conclusion import REFUSED, find_blocking_cause
-from fleetrecover.planning.triage import end_with_diagnosis
 from fleetrecover.report.data_loss import describe_data_loss, is_rebuilt_from_survivor
 from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
 from fleetrecover.survivor.choice import Choice

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 from rich.console import Console
 
+from fleetrecover.endings.conclusion import Diagnosed, drop_recover_promises
+from fleetrecover.endings.triage import Ending, end_with_advice, end_with_diagnosis
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.inventory.comments import describe_commented_hosts
 from fleetrecover.language import _, format_text
-from fleetrecover.planning.conclusion import Diagnosed, drop_recover_promises
-from fleetrecover.planning.triage import Ending, end_with_advice, end_with_diagnosis
 from fleetrecover.report.ending import print_ending
 
 

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 from rich.console import Console
 
 from fleetrecover.diagnosis.advice import RESTORE_FILE_OR_URL
+from fleetrecover.endings.triage import end_with_advice
 from fleetrecover.language import _, code_to_message, join_text, pluralize
-from fleetrecover.planning.triage import end_with_advice
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
 from fleetrecover.report.confirmation import print_restore_summary
 from fleetrecover.report.console import (

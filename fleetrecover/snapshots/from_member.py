@@ -17,12 +17,12 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import format_stop_etcd_line
+from fleetrecover.endings.run_advice import reconnect_advice
 from fleetrecover.errors import FormatError, InputError, Refused, Undetermined
 from fleetrecover.etcd.snapshot import TRAILER, has_checksum_trailer
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
-from fleetrecover.planning.ending import reconnect_advice
 from fleetrecover.snapshots.transfer import (
     Obtained,
     Progress,

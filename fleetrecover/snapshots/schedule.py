@@ -24,11 +24,11 @@ from fleetrecover.commands.schedule import (
     unmark_scheduled_snapshots,
 )
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
+from fleetrecover.endings.run_advice import failed_results_advice
 from fleetrecover.errors import CommandFailed, FormatError, Refused, RemoteError, StoppedPartWay
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text, pluralize
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.ending import failed_results_advice
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.permissions import refuse_shared_directories, require_snapshot_dir_access

@@ -15,10 +15,10 @@ from fleetrecover.checks.without import assess_host_takedown
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, PeerPort, Problem, Supervisor, SupervisorKind, Survey
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.report.metrics import Metrics
 from fleetrecover.util.timestamps import parse_iso_timestamp
 from tests.checks.exposition import read

@@ -21,10 +21,10 @@ from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AbsentDisk, Problem, Sighting
 from fleetrecover.flows.recovery import observe
 from fleetrecover.flows.recovery.refusal import find_harmless_next_command
+from fleetrecover.history.undelete.lost_writes import LostWrites, undelete_from_backup_advice
+from fleetrecover.history.undelete.planner import UndeletePlan
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.planning.recovery.agreement import require_side_still_empty
-from fleetrecover.planning.undelete.lost_writes import LostWrites, undelete_from_backup_advice
-from fleetrecover.planning.undelete.planner import UndeletePlan
 from fleetrecover.records.results import RecoveryReport
 from tests.cli.builders import CONFIRM, DEAD, LOGIN, SNAPSHOTS, flat, type_on_terminal
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, finished_run_dir

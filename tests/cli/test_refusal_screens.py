@@ -6,11 +6,11 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.diagnosis.new_addresses import new_address_advice
+from fleetrecover.endings.run_advice import installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.symptoms import Symptoms
 from fleetrecover.facts import RUN_LABEL, Certificate, Launcher, Problem
 from fleetrecover.inventory.draft import Draft, HostRow, render_inventory_toml
-from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.surveys import container, database, members, node, status, survey
 from tests.golden.fleets import away, lost, serving, wiped_last

@@ -10,9 +10,9 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.facts import AbsentDisk, RunDir, RunManifest
 from fleetrecover.flows.recovery.observe import reconcile_with_earlier_runs
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.nodes import make_log

@@ -17,13 +17,13 @@ from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.diagnosis.verification import expect_hosts_as_members
+from fleetrecover.endings.conclusion import conclude_from_diagnosis, diagnose_and_verify
+from fleetrecover.endings.run_advice import declare_dead_advice
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import salvage
 from fleetrecover.flows.recovery import flow, observe
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
-from fleetrecover.planning.conclusion import conclude_from_diagnosis, diagnose_and_verify
-from fleetrecover.planning.ending import declare_dead_advice
 from fleetrecover.steps import RemoveMember
 from tests.diagnosis.builders import DOWN, assert_blocked, rebootstrapped_member, unreachable_node
 from tests.fakes.logs import log

@@ -8,8 +8,8 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.endings.conclusion import conclude_from_diagnosis
 from fleetrecover.facts import Hashes
-from fleetrecover.planning.conclusion import conclude_from_diagnosis
 from tests.fakes import surveys
 from tests.fakes.logs import log
 from tests.worlds import outage_series

@@ -13,9 +13,9 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.installers import etcd_only_advice, rke_rebuild_findings
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.docker.argv import parse_docker_run_argv
+from fleetrecover.endings.run_advice import installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Certificate, FileFault, Launcher, PodSetup
-from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import RemoveMember
 from tests.fakes import surveys

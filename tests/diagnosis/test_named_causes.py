@@ -7,9 +7,9 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.new_addresses import new_address_advice
+from fleetrecover.endings.run_advice import missing_hosts_advice
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Certificate, FileFault, PeerPort, RunDir, RunManifest
-from fleetrecover.planning.ending import missing_hosts_advice
 from tests.fakes.nodes import make_log
 from tests.fakes.surveys import database
 from tests.planning.builders import (

@@ -10,10 +10,10 @@ from fleetrecover.cluster.histories import is_database_ahead_of_cluster, may_hav
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.etcd.membership import Member
 from fleetrecover.etcd.output import find_fatal_error
 from fleetrecover.facts import KeptData, LastWrite, NodeFacts
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
 

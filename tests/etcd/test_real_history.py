@@ -13,9 +13,9 @@ import pytest
 
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.history import KeyHistory
-from fleetrecover.etcd.replay import replay_wal
-from fleetrecover.etcd.rewind import write_snapshot_at_revision
 from fleetrecover.etcd.salvage import LogFiles, read_unbroken_log
+from fleetrecover.history.replay import replay_wal
+from fleetrecover.history.rewind import write_snapshot_at_revision
 from fleetrecover.util.text import parse_version_numbers
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster

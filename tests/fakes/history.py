@@ -10,7 +10,7 @@ from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.clock import LEASES, RevisionClock, parse_lease_renewal
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
-from fleetrecover.etcd.rewind import write_database
+from fleetrecover.history.rewind import write_database
 
 
 def stored(uid="", *, terminating=False, controller="", spec=b"", status=b"", labels=(), finalizer=""):

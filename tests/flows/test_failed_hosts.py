@@ -7,12 +7,12 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.endings.run_advice import FinalState, describe_stopped_run
 from fleetrecover.errors import CommandFailed, StoppedPartWay, Unreachable
 from fleetrecover.facts import Sighting
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import survey_and_plan
 from fleetrecover.flows.undo import flow as undo
-from fleetrecover.planning.ending import FinalState, describe_stopped_run
 from fleetrecover.planning.failed_hosts import Guard, Stakes, find_reason_not_to_continue, has_every_acknowledged_write
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.journal import Journal

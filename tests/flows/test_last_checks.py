@@ -6,10 +6,10 @@ import zipfile
 import pytest
 
 from fleetrecover.cluster.certificates import ca_key_fingerprints
+from fleetrecover.endings.run_advice import CLEAN_FINISHED
 from fleetrecover.facts import RUN_LABEL, Certificate, PodSetup
 from fleetrecover.flows.rke_sources import find_state_with_trusted_ca, write_state_zip
 from fleetrecover.lab import pki
-from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.kubernetes import collect_pod_setups
 from tests.fakes.surveys import container, node, survey

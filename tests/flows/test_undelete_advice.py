@@ -10,7 +10,7 @@ from fleetrecover.facts import RunDir, RunManifest
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import advice
 from fleetrecover.flows.undelete.selection import FROM_A_SNAPSHOT, UndeleteOptions
-from fleetrecover.planning.undelete.planner import Wanted
+from fleetrecover.history.undelete.planner import Wanted
 from tests.fakes import surveys
 from tests.fakes.local import Quiet
 

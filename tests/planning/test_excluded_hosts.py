@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.endings.conclusion import explain_excluded_hosts
 from fleetrecover.facts import Problem
-from fleetrecover.planning.conclusion import explain_excluded_hosts
 from fleetrecover.planning.plan import Plan
 from fleetrecover.survivor.choice import Choice, choose_survivor
 from tests.diagnosis.builders import unreachable_node

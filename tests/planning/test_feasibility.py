@@ -12,7 +12,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.suggestions import add_dead_to_commands, recover_command_with_survivor, render_advice
-from fleetrecover.planning.conclusion import check_remedy_by_planning, drop_recover_promises, update_diagnosis_from_plan
+from fleetrecover.endings.conclusion import check_remedy_by_planning, drop_recover_promises, update_diagnosis_from_plan
 from fleetrecover.planning.plan import Plan
 from tests.planning.builders import stopped_survey, with_node
 

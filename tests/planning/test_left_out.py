@@ -9,10 +9,10 @@ from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idl
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.endings.run_advice import missing_hosts_advice
 from fleetrecover.errors import Refused, Unreachable
 from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, PeerPort, Problem
 from fleetrecover.flows.recovery.replan import with_confirmed_choices
-from fleetrecover.planning.ending import missing_hosts_advice
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.space import JOIN_MARGIN

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from fleetrecover.endings.triage import Ending, end_with_advice
 from fleetrecover.language import _, set_language
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs, mark_as_fact
-from fleetrecover.planning.triage import Ending, end_with_advice
 from fleetrecover.report.ending import print_ending
 from tests.report.test_console import Screen
 

@@ -9,13 +9,13 @@ from rich.console import Console
 
 from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.kubernetes.deletions import Scope, list_deletions_in_scope
-from fleetrecover.kubernetes.object_lookup import list_object_versions
-from fleetrecover.kubernetes.overwrites import find_overwrites
+from fleetrecover.history.deletions import Scope, list_deletions_in_scope
+from fleetrecover.history.object_lookup import list_object_versions
+from fleetrecover.history.overwrites import find_overwrites
 from fleetrecover.report.history import history_document, print_history, print_versions, versions_document
 from tests import schemas
 from tests.fakes.history import WIDGETS, key_of, nested, printed
-from tests.planning.undelete.builders import ENCRYPTED, Cluster, volume_spec
+from tests.history.undelete.builders import ENCRYPTED, Cluster, volume_spec
 
 WEB = "deployments/shop/web"
 

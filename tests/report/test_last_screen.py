@@ -11,10 +11,10 @@ from fleetrecover.diagnosis.kubernetes import READY
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.diagnosis.verification import CheckResult
+from fleetrecover.endings.conclusion import conclude_from_diagnosis
+from fleetrecover.endings.run_advice import missing_hosts_advice
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, FileFault
-from fleetrecover.planning.conclusion import conclude_from_diagnosis
-from fleetrecover.planning.ending import missing_hosts_advice
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.documents import report_document
 from fleetrecover.report.console import print_recovery_report, print_verification

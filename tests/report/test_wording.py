@@ -10,9 +10,9 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.endings.conclusion import next_step_advice, non_voter_hosts
 from fleetrecover.errors import InputError
 from fleetrecover.facts import RunDir, RunManifest, Survey
-from fleetrecover.planning.conclusion import next_step_advice, non_voter_hosts
 from fleetrecover.report.console import print_nothing_to_do
 from fleetrecover.report.diagnosis import describe_survivor_choice, print_diagnosis
 from fleetrecover.report.ending import print_finding

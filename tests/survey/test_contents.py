@@ -13,10 +13,10 @@ from fleetrecover.commands.shell import printf
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
 from fleetrecover.diagnosis.verification import describe_unique_writes
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.errors import FormatError, TooMuch
 from fleetrecover.facts import Hashes, KeyComparison
 from fleetrecover.model import Result
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.survey.contents import compare_keys
 from fleetrecover.survey.live import RunningMember

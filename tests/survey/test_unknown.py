@@ -19,10 +19,10 @@ from fleetrecover.commands.node_programs import Need
 from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.unknown import missing_host_program_findings
+from fleetrecover.endings.conclusion import conclude_from_diagnosis
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, Problem
 from fleetrecover.model import Fleet, Host, Result
-from fleetrecover.planning.conclusion import conclude_from_diagnosis
 from fleetrecover.survey.collect import take_survey
 from tests.commands.shells import EACH_SHELL, program, run
 from tests.etcd.writers import DbWriter

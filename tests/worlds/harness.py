@@ -40,9 +40,9 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Verification
+from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import RESEED, Hashes, NodeFacts, Problem, Proof, Survey
-from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.undo.clean import AcceptedLoss
 from fleetrecover.records.results import RecoveryReport

@@ -23,8 +23,8 @@ from fleetrecover.language import _
 if TYPE_CHECKING:
     from fleetrecover.flows.history import OpenHistory
     from fleetrecover.flows.undelete.flow import UndeleteReport
+    from fleetrecover.history.undelete.planner import Wanted
     from fleetrecover.kubernetes.objects import ObjectName
-    from fleetrecover.planning.undelete.planner import Wanted
 
 app = typer.Typer()
 _T = TypeVar("_T", str, int)
@@ -64,7 +64,7 @@ def history(
     from fleetrecover.flows.history import open_history_reader
     from fleetrecover.flows.undelete.advice import add_snapshot_advice_on_error, earlier_snapshot_advice
     from fleetrecover.flows.undelete.selection import UndeleteOptions
-    from fleetrecover.planning.undelete.planner import Wanted
+    from fleetrecover.history.undelete.planner import Wanted
     from fleetrecover.survey.collect import take_survey
 
     start = parse_moment_option(since, "--since")
@@ -96,10 +96,10 @@ def history(
 def _find_and_print_deletions(
     cluster: str, open_history: OpenHistory, namespaces: list[str], prefix: bytes, since: int | None
 ) -> None:
-    from fleetrecover.diagnosis.terminating import list_terminating_objects
-    from fleetrecover.kubernetes.deletions import Scope, list_deletions_in_scope
+    from fleetrecover.history.deletions import Scope, list_deletions_in_scope
+    from fleetrecover.history.overwrites import find_overwrites
+    from fleetrecover.history.terminating import list_terminating_objects
     from fleetrecover.kubernetes.objects import namespace_of
-    from fleetrecover.kubernetes.overwrites import find_overwrites
     from fleetrecover.report.history import history_document, print_history
 
     scope = Scope(tuple(filter(None, namespaces)), prefix, since or 0)
@@ -128,7 +128,7 @@ def _find_and_print_deletions(
 
 
 def _print_object_versions(cluster: str, open_history: OpenHistory, names: list[ObjectName], first: int) -> None:
-    from fleetrecover.kubernetes.object_lookup import find_object_key, list_object_versions
+    from fleetrecover.history.object_lookup import find_object_key, list_object_versions
     from fleetrecover.report.history import print_versions, versions_document
 
     versions = {}
@@ -274,8 +274,8 @@ def _parse_undelete_selectors(
     is_from_backup: bool,
 ) -> list[Wanted]:
     """Validate the options that say what to bring back. Raises UsageError."""
+    from fleetrecover.history.undelete.planner import Wanted
     from fleetrecover.kubernetes.objects import ObjectName
-    from fleetrecover.planning.undelete.planner import Wanted
 
     hint = _("`fleetrecover history` lists the deletions")
     if has_deletion and has_moment:

@@ -309,7 +309,7 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
 
 
 def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
-    from fleetrecover.planning.conclusion import drop_recover_promises
+    from fleetrecover.endings.conclusion import drop_recover_promises
     from fleetrecover.report.console import print_nothing_to_do
 
     if settings.json:

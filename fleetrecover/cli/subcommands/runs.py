@@ -71,8 +71,8 @@ def undo(
 
 
 def _print_undo_result(done: UndoReport) -> None:
-    from fleetrecover.planning.ending import restart_clients_advice
-    from fleetrecover.planning.triage import Ending
+    from fleetrecover.endings.run_advice import restart_clients_advice
+    from fleetrecover.endings.triage import Ending
     from fleetrecover.report.advice import DIAGNOSE_ADVICE
     from fleetrecover.report.console import print_kubernetes_health
     from fleetrecover.report.ending import print_ending

@@ -15,6 +15,13 @@ from fleetrecover.cluster.histories import highest_revision
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.endings.conclusion import (
+    LEFT_OUT,
+    Diagnosed,
+    standalone_next_advice,
+)
+from fleetrecover.endings.run_advice import FinalState, failed_checks_detail_and_advice
+from fleetrecover.endings.triage import join_obstacles_advice
 from fleetrecover.errors import (
     CheckFailed,
     Degraded,
@@ -44,13 +51,7 @@ from fleetrecover.inventory.comments import describe_commented_hosts
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, code_to_message, join_text
 from fleetrecover.language.message import join_paragraphs
-from fleetrecover.planning.conclusion import (
-    LEFT_OUT,
-    Diagnosed,
-    standalone_next_advice,
-)
 from fleetrecover.planning.data_loss import assess_recovery_loss, refuse_grown_loss
-from fleetrecover.planning.ending import FinalState, failed_checks_detail_and_advice
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.fingerprint import (
     build_fingerprint_basis,
@@ -58,7 +59,6 @@ from fleetrecover.planning.recovery.fingerprint import (
     fingerprint,
     first_format_fingerprint,
 )
-from fleetrecover.planning.triage import join_obstacles_advice
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.records.saved_plan import SavedPlan

@@ -42,6 +42,15 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.members import needs_etcd_user
 from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED, refuse_dead_hosts_that_respond
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
+from fleetrecover.endings.conclusion import (
+    LEFT_OUT,
+    Conclusion,
+    Diagnosed,
+    conclude_from_diagnosis,
+    mark_diagnosis_blocked,
+    update_diagnosis_from_plan,
+)
+from fleetrecover.endings.run_advice import FinalState, declare_dead_advice
 from fleetrecover.errors import Degraded, InputError, Refused, Undetermined
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey, WorkDir
@@ -65,15 +74,6 @@ from fleetrecover.flows.salvage import check_files_and_compare_hashes
 from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.planning.conclusion import (
-    LEFT_OUT,
-    Conclusion,
-    Diagnosed,
-    conclude_from_diagnosis,
-    mark_diagnosis_blocked,
-    update_diagnosis_from_plan,
-)
-from fleetrecover.planning.ending import FinalState, declare_dead_advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.methods.estimates import BULK, Link
 from fleetrecover.planning.recovery.methods.routes import database_and_wal_bytes

@@ -10,10 +10,10 @@ from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
+from fleetrecover.endings.triage import find_restore_instead
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
 from fleetrecover.language.message import map_fields
-from fleetrecover.planning.triage import find_restore_instead
 
 
 def build_refusal_error(diagnosis: Diagnosis, survey: Survey | None) -> Refused | Undetermined | None:

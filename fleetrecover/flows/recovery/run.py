@@ -27,6 +27,20 @@ from fleetrecover.diagnosis.verification import (
     expect_hosts_as_members,
     highest_retained_revision,
 )
+from fleetrecover.endings.conclusion import (
+    Conclusion,
+    Excluded,
+    diagnose_and_verify,
+    explain_excluded_hosts,
+)
+from fleetrecover.endings.run_advice import (
+    CLEAN_FINISHED,
+    drop_in_advice,
+    finding_as_advice,
+    installer_follow_up_advice,
+    missing_hosts_advice,
+)
+from fleetrecover.endings.triage import end_with_diagnosis
 from fleetrecover.errors import (
     FleetRecoverError,
     Refused,
@@ -51,19 +65,6 @@ from fleetrecover.flows.session import RunHandle
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.language.message import join_paragraphs, join_steps, mark_as_fact
-from fleetrecover.planning.conclusion import (
-    Conclusion,
-    Excluded,
-    diagnose_and_verify,
-    explain_excluded_hosts,
-)
-from fleetrecover.planning.ending import (
-    CLEAN_FINISHED,
-    drop_in_advice,
-    finding_as_advice,
-    installer_follow_up_advice,
-    missing_hosts_advice,
-)
 from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, writable_members
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.agreement import (
@@ -73,7 +74,6 @@ from fleetrecover.planning.recovery.agreement import (
     split_stage_before_backup,
 )
 from fleetrecover.planning.recovery.alarms import stale_clients_warning
-from fleetrecover.planning.triage import end_with_diagnosis
 from fleetrecover.planning.undo.planner import plan_restart_after_fence
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult

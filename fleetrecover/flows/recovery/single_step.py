@@ -18,6 +18,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import list_runs
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor
+from fleetrecover.endings.run_advice import FinalState
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, StoppedPartWay, UsageError
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.flows.leased_keys import collect_survivor_leased_keys
@@ -26,7 +27,6 @@ from fleetrecover.flows.recovery.observe import RecoverEnvironment, diagnose_aft
 from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, run_flow
 from fleetrecover.language import _, format_text
 from fleetrecover.language.message import map_fields
-from fleetrecover.planning.ending import FinalState
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.documents import diagnosis_document, plan_document

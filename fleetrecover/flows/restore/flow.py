@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from fleetrecover.apply.distributions import upload_missing_binaries
+from fleetrecover.endings.run_advice import failed_checks_detail_and_advice
 from fleetrecover.errors import (
     CheckFailed,
     Refused,
@@ -27,7 +28,6 @@ from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, ru
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.planning.data_loss import assess_restore_loss, refuse_grown_loss
-from fleetrecover.planning.ending import failed_checks_detail_and_advice
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.records.documents import stages_document

@@ -25,6 +25,7 @@ from fleetrecover.diagnosis.installers import lacks_kubernetes
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.diagnosis.verification import Expectation, Verification, expect_hosts_as_members
+from fleetrecover.endings.run_advice import CLEAN_FINISHED, installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.errors import (
     CommandFailed,
     FleetRecoverError,
@@ -59,7 +60,6 @@ from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Transport
-from fleetrecover.planning.ending import CLEAN_FINISHED, installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.planning.failed_hosts import (
     Failures,
     Guard,
@@ -245,7 +245,7 @@ class RestoreRun:
             outcome="restored" if closed else "partial" if verification.ok else "check-failed",
             plan=plan,
             trial=trial,
-            verification=verification,
+            etcd_verification=verification,
             seconds_to_writable=None if writable is None else round(writable - begun, 1),
             seconds_to_whole=round(verified_at - begun, 1),
             outcomes=tuple(self.outcomes),

@@ -16,12 +16,12 @@ from fleetrecover.flows.undelete.selection import (
     has_keys_missing_from_cluster,
     revision_in_snapshot,
 )
-from fleetrecover.kubernetes.object_lookup import find_object_key, list_object_versions
+from fleetrecover.history.object_lookup import find_object_key, list_object_versions
+from fleetrecover.history.overwrites import find_changes_before_deletion
+from fleetrecover.history.undelete.planner import UndeletePlan, Wanted
+from fleetrecover.history.undelete.rules import RunningCluster
 from fleetrecover.kubernetes.objects import NAMESPACES, ObjectName, object_name_of
-from fleetrecover.kubernetes.overwrites import find_changes_before_deletion
 from fleetrecover.language import _, join_text
-from fleetrecover.planning.undelete.planner import UndeletePlan, Wanted
-from fleetrecover.planning.undelete.rules import RunningCluster
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.reach import list_snapshots_unopened

@@ -61,12 +61,12 @@ from fleetrecover.flows.undelete.selection import (
     with_late_change_cautions,
     with_unrestored_key_cautions,
 )
+from fleetrecover.history.undelete.planner import UndeletePlan, format_key_name, plan_undelete, refuse_terminating
+from fleetrecover.history.undelete.rules import Obstacle
 from fleetrecover.kubernetes.losses import REGISTRY, Losses
 from fleetrecover.kubernetes.objects import NAMESPACES, is_encrypted
 from fleetrecover.language import _, format_text, join_text, pluralize
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.undelete.planner import UndeletePlan, format_key_name, plan_undelete, refuse_terminating
-from fleetrecover.planning.undelete.rules import Obstacle
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.kubernetes import parse_encryption_key_name

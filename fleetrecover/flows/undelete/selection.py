@@ -13,25 +13,25 @@ from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.kubernetes import objects
-from fleetrecover.kubernetes.deletions import Deletion
-from fleetrecover.kubernetes.dependencies import last_non_terminating_version
-from fleetrecover.kubernetes.helm import is_managed_by_helm
-from fleetrecover.kubernetes.object_lookup import find_object_key, list_object_versions
-from fleetrecover.kubernetes.objects import NAMESPACES, ObjectName, object_name_of
-from fleetrecover.kubernetes.overwrites import find_changes_before_deletion
-from fleetrecover.kubernetes.removals import SLOW_TICK, is_heartbeat_key
-from fleetrecover.language import _, join_text
-from fleetrecover.planning.undelete.history_listing import list_dependencies_to_include
-from fleetrecover.planning.undelete.lost_writes import LostWrites, lost_writes_warnings
-from fleetrecover.planning.undelete.planner import (
+from fleetrecover.history.deletions import Deletion
+from fleetrecover.history.dependencies import last_non_terminating_version
+from fleetrecover.history.helm import is_managed_by_helm
+from fleetrecover.history.object_lookup import find_object_key, list_object_versions
+from fleetrecover.history.overwrites import find_changes_before_deletion
+from fleetrecover.history.removals import SLOW_TICK, is_heartbeat_key
+from fleetrecover.history.undelete.history_listing import list_dependencies_to_include
+from fleetrecover.history.undelete.lost_writes import LostWrites, lost_writes_warnings
+from fleetrecover.history.undelete.planner import (
     UndeletePlan,
     Wanted,
     find_last_deletion_revision,
     format_key_name,
     refuse_terminating,
 )
-from fleetrecover.planning.undelete.rules import Obstacle, RunningCluster
+from fleetrecover.history.undelete.rules import Obstacle, RunningCluster
+from fleetrecover.kubernetes import objects
+from fleetrecover.kubernetes.objects import NAMESPACES, ObjectName, object_name_of
+from fleetrecover.language import _, join_text
 from fleetrecover.util.moments import Moment
 
 FROM_A_SNAPSHOT = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
+from fleetrecover.endings.run_advice import failed_checks_detail_and_advice
 from fleetrecover.errors import (
     Refused,
     StoppedPartWay,
@@ -22,7 +23,6 @@ from fleetrecover.flows.session import (
 )
 from fleetrecover.flows.undo.flow import UndoEnvironment, UndoReport, build_undo_driver, resolve_run_on_nodes
 from fleetrecover.language import _, join_text
-from fleetrecover.planning.ending import failed_checks_detail_and_advice
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
     CleanPlan,

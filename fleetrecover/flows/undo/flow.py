@@ -23,6 +23,7 @@ from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.suggestions import Rerun
+from fleetrecover.endings.run_advice import FinalState, reconnect_advice, restart_clients_advice
 from fleetrecover.errors import (
     CheckFailed,
     FleetRecoverError,
@@ -51,7 +52,6 @@ from fleetrecover.flows.undo.revision import may_have_served, raise_revision_for
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.ending import FinalState, reconnect_advice, restart_clients_advice
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,

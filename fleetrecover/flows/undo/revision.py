@@ -7,13 +7,13 @@ from dataclasses import replace
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import Run
 from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.endings.run_advice import failed_checks_detail_and_advice
 from fleetrecover.errors import CheckFailed, Refused, StoppedPartWay
 from fleetrecover.facts import RESEED
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, survey_and_plan
 from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.session import RunHandle
 from fleetrecover.language import _
-from fleetrecover.planning.ending import failed_checks_detail_and_advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import StepResult
 from fleetrecover.util.text import join_host_messages

@@ -9,8 +9,8 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.histories import wiped_cluster_finding
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.facts import NodeFacts, Proof, RunDir, RunManifest, Survey
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.fakes import surveys
 from tests.golden.fleets import lost, recovered, serving
 

@@ -6,10 +6,10 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.etcd.symptoms import FlushTimes, Rejection, Symptoms, parse_log_symptoms
 from fleetrecover.facts import Problem
 from fleetrecover.inventory.from_node import draft_from_node
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.fakes import surveys
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet

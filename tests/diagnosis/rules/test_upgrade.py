@@ -11,11 +11,11 @@ from fleetrecover.cluster.versions import oldest_running_version
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.versions import upgrade_findings
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.etcd.membership import Member, VoterChange
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.survivor.evidence import build_survivor_candidates
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey

@@ -11,11 +11,11 @@ from fleetrecover.cluster.versions import flags_rejected_by_version, image_versi
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules.versions import blocking_version_findings, recheck_images_for_survivor
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import RESEED, LastWrite, Survey
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.diagnosis.builders import container_with_flags
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey

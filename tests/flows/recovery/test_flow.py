@@ -16,12 +16,12 @@ from fleetrecover.cluster.histories import SeenRevision, highest_stopped_revisio
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Expectation, highest_retained_revision, run_verification_checks
+from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, Container, Hashes, NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import salvage
 from fleetrecover.flows.recovery import flow, observe, run as recover_run, single_step
 from fleetrecover.flows.recovery.observe import merge_dead_hosts, survey_and_plan
-from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.documents import plan_document

@@ -12,6 +12,7 @@ from fleetrecover.cluster.versions import etcd_version_of
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.rewrite import has_force_new_cluster
 from fleetrecover.docker.spec import require_container_spec
+from fleetrecover.endings.conclusion import explain_excluded_hosts
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.bbolt import Alarm
 from fleetrecover.etcd.config import EtcdConfig
@@ -28,7 +29,6 @@ from fleetrecover.facts import (
     RunManifest,
     Survey,
 )
-from fleetrecover.planning.conclusion import explain_excluded_hosts
 from fleetrecover.planning.guards import check_plan_invariants
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import build_fingerprint_basis, describe_basis_changes
