@@ -21,8 +21,8 @@ be read from here, powered off or not). In it run an sshd, a dockerd with its co
 Users: root, `ops` (may `sudo -n`), `nosudo`; all with the lab's key.
 
     inspecting  exec, shell, etcdctl, ssh_argv, status
-    breaking    power_off, cut, netem, kill_etcd, kill_all_at_once, remove_etcd, wipe, stop_dockerd, fill_disk
-    repairing   power_on, reconnect, clear_netem, start_dockerd, unfill_disk, reset_etcd, wait_healthy
+    breaking    power_off, cut, kill_etcd, kill_all_at_once, remove_etcd, wipe, stop_dockerd, fill_disk
+    repairing   power_on, reconnect, start_dockerd, unfill_disk, reset_etcd, wait_healthy
 
 Layers: `fleet` (Lab) → `host` → `system`; pure: `layout`, `files`, `rke`; programs: `apt` → `packages` → `image`.
 """

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
-from fleetrecover.errors import InputError, Refused
 from fleetrecover.lab import host, system, worker
 from fleetrecover.lab.hosts import Hosts
 from fleetrecover.lab.kinds import KINDS, host_kind_of
@@ -56,25 +55,6 @@ class Breakable(Hosts):
             mark.unlink(missing_ok=True)
         if system.link_exists(self._state.veth(spec)):
             run_program(["ip", "link", "set", self._state.veth(spec), link_state])
-
-    def netem(self, name: str, spec: str) -> None:
-        """Degrade the network in both directions, in tc's syntax: "delay 80ms 20ms loss 5%". A power cut clears it."""
-        with self._hold_lock():
-            for prefix, device in self._list_veth_ends(name):
-                _run_tc_netem([*prefix, "tc", "qdisc", "replace", "dev", device, "root", "netem", *spec.split()])
-
-    def clear_netem(self, name: str) -> None:
-        """Remove the network degradation."""
-        with self._hold_lock():
-            self._clear_netem(name)
-
-    def _clear_netem(self, name: str) -> None:
-        for prefix, device in self._list_veth_ends(name):
-            run_program([*prefix, "tc", "qdisc", "delete", "dev", device, "root"], check=False)
-
-    def _list_veth_ends(self, name: str) -> list[tuple[list[str], str]]:
-        inside = ["nsenter", f"--net=/proc/{self.pid(name)}/ns/net"]
-        return [([], self._state.veth(self._find_host_spec(name))), (inside, "eth0")]
 
     def kill_etcd(self, *names: str) -> None:
         """SIGKILL the etcd processes of these hosts at once. Docker restarts them if their restart policy says so."""
@@ -138,16 +118,3 @@ class Breakable(Hosts):
         with self._hold_lock():
             host.unfill_disk(self.host(name))
             self.flush(name)
-
-
-def _run_tc_netem(argv: Sequence[str]) -> None:
-    done = run_program(argv, check=False)
-    stderr = done.stderr.decode("utf-8", "replace").strip()
-    if b"qdisc kind is unknown" in done.stderr:
-        raise Refused(
-            _("this machine's kernel has no netem"), hint=_("load the module sch_netem, or use `cut` and `reconnect`")
-        )
-    if done.returncode != 0:
-        raise InputError(
-            _("tc rejected the netem settings: {details}", details=stderr), hint=_("example: delay 80ms 20ms loss 5%")
-        )

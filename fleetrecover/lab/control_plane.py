@@ -72,22 +72,9 @@ def start_control_plane(lab: HostAccess) -> None:
         _render_kubeconfig(spec, {"certificate-authority": str(folder / "api-ca.pem")}, admin),
     )
     if spec.runtime == "docker":
-        _start_containers(lab, spec, files)
+        start_containers(lab, spec, files)
     else:
         _start_static_pods(lab, spec, files)
-
-
-def start_on_other_hosts(lab: HostAccess) -> None:
-    """Start a control plane on each further host too, with the first one's certificates. Only on Docker."""
-    first, *others = lab.state.hosts
-    names = lab.shell(first.name, f"ls {SSL}/control-plane").split()
-    files = {name: lab.shell(first.name, f"cat {SSL}/control-plane/{name}").encode() for name in names}
-    for spec in others:
-        _start_containers(lab, spec, files)
-    for spec in others:
-        wait_until(
-            create_api_client(lab.state, spec).is_ready, _("the API server to be ready"), timeout=STARTUP, interval=0.5
-        )
 
 
 def kubeconfig_path(state: LabState) -> Path:
@@ -150,7 +137,7 @@ def _wait_until_ready(lab: HostAccess) -> None:
     wait_until(create_api_client(lab.state).is_ready, _("the API server to be ready"), timeout=STARTUP, interval=0.5)
 
 
-def _start_containers(lab: HostAccess, spec: HostSpec, files: Mapping[str, bytes]) -> None:
+def start_containers(lab: HostAccess, spec: HostSpec, files: Mapping[str, bytes]) -> None:
     at = f"{SSL}/control-plane"
     for name, body in files.items():
         lab.write(spec.name, f"{at}/{name}", body, "600")

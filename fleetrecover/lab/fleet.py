@@ -276,7 +276,6 @@ class Lab(Breakable):
         """In a thread of its own, so nothing here may take the lock, which the calling thread holds."""
         self._set_link_state(spec, "up")
         host.boot_host(self._state, spec)
-        self._clear_netem(spec.name)
         now = self.host(spec.name)
         host.unfill_disk(now)
         if not host.answers_with_ssh_banner(spec.address):

@@ -125,8 +125,3 @@ def find_system_python() -> Path:
         if each.exists() and not any(each.resolve().is_relative_to(bind) for bind in BINDS):
             return each
     raise LabError(_("the mock kubelet needs a system Python that the lab hosts can see"), hint="apt install python3")
-
-
-def restart_without_apiserver(lab: HostAccess, name: str) -> None:
-    """Restart the host's kubelet as one that cannot reach the apiserver."""
-    lab.shell(name, f"mkdir -p /var/lib/kubelet; touch {ALONE}; systemctl restart kubelet")

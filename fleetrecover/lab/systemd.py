@@ -1,8 +1,6 @@
-"""The machine's own systemd inside a host of the lab: as its first process, or beside a dockerd.
+"""The machine's own systemd as the first process of a lab host.
 
-As PID 1 it behaves as on any machine, and killing it cuts the host's power. Beside a dockerd (for units that run
-containers) it is PID 1 of its own PID namespace, because dockerd expects the machine's control groups. `systemctl` on
-the host is then a wrapper that enters that namespace. In both cases it starts journald and the enabled units.
+It behaves as on any machine, and killing it cuts the host's power. It starts journald and the enabled units.
 """
 
 from __future__ import annotations
@@ -10,15 +8,13 @@ from __future__ import annotations
 import shlex
 from pathlib import Path
 
-from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import MARK, HostSpec, LabState
-from fleetrecover.lab.system import run_program, wait_until
-from fleetrecover.language import _
+from fleetrecover.lab.system import run_program
 
 PROGRAM = Path("/lib/systemd/systemd")
 SETTINGS = "/etc/systemd/system"
 TARGET = "lab.target"
-_FILES = r"""
+FILES = r"""
 units=/etc/systemd/system
 mkdir -p $units/systemd-journal-flush.service.d
 rm -rf $units/*.wants $units/*.requires
@@ -44,7 +40,7 @@ printf '[Journal]\nStorage=persistent\nReadKMsg=no\nAudit=\nForwardToWall=no\n' 
 printf '[Service]\nExecStartPost=/bin/systemctl log-target journal\n' >$units/systemd-journal-flush.service.d/lab.conf
 printf '[Unit]\nDescription=a host of the lab\nAllowIsolate=yes\nWants=sysinit.target\nAfter=sysinit.target\n' >$units/lab.target
 """
-_START = """\
+START = """\
 exec env -i container=fleetrecover @MARK@ PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \\
   /lib/systemd/systemd --system --unit=lab.target --log-target=null --show-status=0
 """
@@ -71,8 +67,8 @@ exec unshare --cgroup sh /run/lab-first
 def build_init_script(state: LabState, spec: HostSpec, *, setup: str = "") -> str:
     """The last lines of a host's boot script: its first process becomes systemd. `setup` runs at the first boot only."""
     mark = f"{MARK}={shlex.quote(str(state.host_directory(spec)))}"
-    start = _START.replace("@MARK@", mark)
-    return _FIRST.format(files=_FILES + setup, group=f"{state.cgroup}/{spec.name}", start=start, mark=mark)
+    start = START.replace("@MARK@", mark)
+    return _FIRST.format(files=FILES + setup, group=f"{state.cgroup}/{spec.name}", start=start, mark=mark)
 
 
 def has_finished_booting(pid: int) -> bool:
@@ -99,47 +95,3 @@ journalctl --sync
 journalctl --quiet --rotate --vacuum-size=1
 """
 """Lines of sh after which no unit of an etcd, nor one that a recovery has made, is on the host, and its journal is empty."""
-
-# --- beside a dockerd ---
-
-_WRAPPER = """#!/bin/sh
-pid=$(pgrep -o -x systemd) || { echo 'System has not been booted with systemd.' >&2; exit 1; }
-exec nsenter -t "$pid" -p -m -i -C -- /usr/bin/systemctl "$@"
-"""
-_OUTSIDE = r"""
-set -eu
-top=/sys/fs/cgroup/unified
-[ -d "$top" ] || top=/sys/fs/cgroup
-mkdir -p "$top/$1"
-echo $$ > "$top/$1/cgroup.procs"
-exec unshare --cgroup --mount --pid --ipc --fork --kill-child sh -euc "$2" boot
-"""
-_INSIDE = r"""
-mount --make-rprivate /
-mount -t proc proc /proc
-mount -t tmpfs tmpfs /sys/fs/cgroup 2>/dev/null || true
-mount -t cgroup2 cgroup2 /sys/fs/cgroup
-""" + _START.replace("@MARK@", "")
-
-
-def install_systemd_files(lab: HostAccess, name: str) -> None:
-    """What the systemd beside a host's dockerd reads when it boots: nothing is enabled but what is enabled afterwards."""
-    lab.shell(name, f"set -e\n{_FILES}")
-    lab.write(name, "/usr/local/bin/systemctl", _WRAPPER.encode(), "755")
-
-
-def boot_systemd(lab: HostAccess, name: str) -> None:
-    """Start systemd beside a host's dockerd, and wait until it has started the enabled units.
-
-    A power cut ends it with the host; after the next boot it is started again, as a machine would.
-    """
-    # below the host's own group, which goes when its power does
-    inside = f"{lab.state.cgroup}/{name}/systemd"
-    detached = 'setsid --fork sh -c "$@" </dev/null >/dev/null 2>&1'
-    started = lab.exec(name, ["sh", "-c", detached, "sh", _OUTSIDE, "boot", inside, _INSIDE])
-    assert started.returncode == 0, started.stderr
-    wait_until(
-        lambda: lab.exec(name, ["systemctl", "is-active", TARGET]).returncode == 0,
-        _("systemd on {name}", name=name),
-        60,
-    )

@@ -16,13 +16,13 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.lab.kinds import host_kind_of
-from fleetrecover.lab.kubelets import restart_without_apiserver
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import runtime_of
 from tests.e2e.conftest import ELECTION
 from tests.e2e.outages import assert_whole, lose_two_at_rest
 from tests.e2e.test_runtimes import node_of
 from tests.e2e.tool import Tool, tree_hash
+from tests.harness.shapes import restart_without_apiserver
 from tests.runtime import contract
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]

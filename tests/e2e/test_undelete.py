@@ -11,13 +11,14 @@ from datetime import UTC, datetime
 import pytest
 import yaml
 
-from fleetrecover.lab import conda, control_plane
+from fleetrecover.lab import conda
 from fleetrecover.lab.api_client import ApiFailed
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import quoted, types
 from tests.e2e.kube import CLAIM, DISK, NODE_PORT, POD, Kube, pods_of, until
 from tests.e2e.test_history import document, typed
+from tests.harness.control_planes import start_on_other_hosts
 
 pytestmark = pytest.mark.lab
 SLOW = pytest.mark.slow
@@ -132,7 +133,7 @@ def test_an_interrupted_and_a_killed_undelete_are_finished_by_repeating_them(fle
     had = kube.state()
     kube.delete("namespaces/shop")
     if nodes > 1:
-        control_plane.start_on_other_hosts(lab)
+        start_on_other_hosts(lab)
     servers = processes(lab, SERVERS)
     words = ("undelete", "--namespace", "shop", "--yes", lab.name)
 

@@ -13,6 +13,7 @@ from tests.e2e.outages import assert_whole, write_and_kill
 from tests.e2e.snapshots import saved
 from tests.e2e.tool import Tool, query_leader, tree_hash
 from tests.harness.shapes import MAKES, manage, unmanage
+from tests.harness.systemd import boot_systemd
 
 pytestmark = [
     pytest.mark.slow,
@@ -49,7 +50,7 @@ def managed() -> Iterator[list[Lab]]:
 
 def boot(lab: Lab) -> None:
     for name in HOSTS:
-        systemd.boot_systemd(lab, name)
+        boot_systemd(lab, name)
 
 
 def power_cycle(lab: Lab) -> None:

@@ -12,9 +12,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from fleetrecover.lab import Lab, rke, systemd
-from fleetrecover.lab.kubelets import restart_without_apiserver
+from fleetrecover.lab.kubelets import ALONE
 from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.system import find_tool
+from tests.harness.systemd import boot_systemd, install_systemd_files
 
 MAKES = """\
 [Unit]
@@ -93,7 +94,7 @@ def manage(lab: Lab, unit: str) -> None:
     assert docker is not None
     for spec in lab.state.hosts:
         lab.shell(spec.name, f"docker rm --force {rke.ROLLING_SNAPSHOTS}")  # such a host is not RKE's
-        systemd.install_systemd_files(lab, spec.name)
+        install_systemd_files(lab, spec.name)
         run = [word for word in rke.build_etcd_run_argv(spec, lab.state.hosts, lab.version) if word != "--detach"]
         run = ["--restart=on-failure:5" if word == "--restart=always" else word for word in run]
         rest = run[1:]
@@ -103,7 +104,7 @@ def manage(lab: Lab, unit: str) -> None:
         lab.write(spec.name, f"{systemd.SETTINGS}/etcd.service", unit.replace("@DOCKER@", docker).encode())
         lab.shell(spec.name, "/usr/bin/systemctl enable etcd.service")
     for spec in lab.state.hosts:
-        systemd.boot_systemd(lab, spec.name)
+        boot_systemd(lab, spec.name)
     lab.wait_healthy()
 
 
@@ -147,9 +148,14 @@ SHAPES = {
         "systemctl enable etcd; docker update --restart=on-failure:5 etcd",
         _CONTAINERS + _UNITS + _COMMON,  # the unit did not run when the run began, and is given back so
         ready=lambda lab: manage(lab, MAKES),
-        booted=systemd.boot_systemd,
+        booted=boot_systemd,
         clear=unmanage,
     ),
     **{own: _own(own, unit) for own, unit in UNITS.items()},
 }
 """By the word after `--shape`."""
+
+
+def restart_without_apiserver(lab, name):
+    """Restart the host's kubelet as one that cannot reach the API server."""
+    lab.shell(name, f"mkdir -p /var/lib/kubelet; touch {ALONE}; systemctl restart kubelet")

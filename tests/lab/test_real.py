@@ -204,13 +204,6 @@ class TestBreaking:
             done("etcd1", word)
             assert (lab.exec("etcd1", ["test", "-e", path]).returncode == 0) is there, word
 
-    def test_netem_is_applied_or_clearly_refused(self, healthy: Lab) -> None:
-        try:
-            healthy.netem("etcd1", "delay 1ms")
-        except Refused as error:
-            assert "netem" in error.message
-        healthy.clear_netem("etcd1")
-
 
 class TestShapes:
     def test_the_lab_can_run_a_control_plane_and_bind_an_internal_address(self, base: Path) -> None:
