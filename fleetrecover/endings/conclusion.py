@@ -128,11 +128,6 @@ def find_blocking_cause(diagnosis: Diagnosis) -> Finding | None:
     return cause if cause is not None and (blocked or cause.code == REFUSED) else None
 
 
-def describe_blocking_cause(cause: Finding) -> str:
-    """Return the statement that a finding blocks the recovery."""
-    return _("Recovery is blocked: {cause}", cause=cause.message)
-
-
 def next_step_for_survey(survey: Survey, diagnosis: Diagnosis) -> str:
     """Return `next_step_advice` for the hosts and the installer that a survey shows."""
     return next_step_advice(
@@ -156,7 +151,7 @@ def next_step_advice(
 ) -> str:
     """Return the sentence that says what to type next. `rke` and `kubeadm` say which installer manages the hosts."""
     if (cause := find_blocking_cause(diagnosis)) is not None:
-        sentence = describe_blocking_cause(cause)
+        sentence = _("Recovery is blocked: {cause}", cause=cause.message)
         return format_text("{} → {}", sentence, cause.advice) if cause.advice else format_text("{}.", sentence)
     if diagnosis.cause is not None and diagnosis.verdict is Verdict.DEGRADED:
         return _("The cluster is available, but needs your action: {advice}.", advice=diagnosis.cause.advice)

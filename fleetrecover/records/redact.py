@@ -20,7 +20,7 @@ from urllib.parse import urlsplit
 
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.model import Fleet, Host, SshSettings
+from fleetrecover.model import Fleet, Host
 from fleetrecover.util.text import is_ip_address
 
 COMMON = frozenset(
@@ -161,7 +161,7 @@ def redact_survey(survey: Survey, redactor: Redactor) -> Survey:
         source=None,
         s3=None,
         etcd=replace(survey.fleet.etcd, password_file=None),
-        ssh=_without_ssh_keys(survey.fleet.ssh),
+        ssh=replace(survey.fleet.ssh, key=None, known_hosts=None, gateway=None, gateway_key=None),
         hosts=tuple(map(_without_key_and_gateway, survey.fleet.hosts)),
     )
     bare: Survey = replace(survey, fleet=fleet, nodes=tuple(map(_redact_node_details, survey.nodes)))
@@ -178,10 +178,6 @@ def without_object_names(document: Any) -> Any:
     if "groups" in document and "totals" in document:
         return {**document, "groups": [], "problem": "(hidden)" if document.get("problem") else None}
     return {key: without_object_names(value) for key, value in document.items()}
-
-
-def _without_ssh_keys(ssh: SshSettings) -> SshSettings:
-    return replace(ssh, key=None, known_hosts=None, gateway=None, gateway_key=None)
 
 
 def _without_key_and_gateway(host: Host) -> Host:

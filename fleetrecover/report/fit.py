@@ -50,11 +50,8 @@ def _count_screen_rows(out: Console, show: Callable[[Console], None]) -> int:
     with out.capture() as captured:
         show(out)
     # A command can be longer than a line, and the terminal wraps it.
-    return sum(max(-(-cell_len(line) // out.width), 1) for line in _strip_ansi(captured.get()).splitlines())
-
-
-def _strip_ansi(text: str) -> str:
-    return Text.from_ansi(text).plain
+    lines = Text.from_ansi(captured.get()).plain.splitlines()
+    return sum(max(-(-cell_len(line) // out.width), 1) for line in lines)
 
 
 def list_finding_cuts(findings: Sequence[Finding], cut: Cut, least: Severity = Severity.WARNING) -> Iterator[Cut]:
