@@ -81,7 +81,7 @@ class FindingType:
         """Register the code. Raises ValueError if another type has it."""
         if self.primary and _TYPES.setdefault(self.code, self) != self:
             raise ValueError(
-                _("finding code {code!r} is declared twice; use variant() for another wording", code=self.code)
+                _("finding code {code!r} is declared twice; use with_wording() for another wording", code=self.code)
             )
 
     def with_wording(

@@ -208,8 +208,8 @@ def up(*names: str, at: int = 1, state: str = "running") -> str:
 
 def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(bench: Bench) -> None:
     """A snapshot that is taken too early pushes a good one out."""
-    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_dependents=b"")
-    answer(bench, dependents=up(API, s.ROLLING), snapshot_listing="real=/s\n")
+    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
+    answer(bench, neighbours=up(API, s.ROLLING), snapshot_listing="real=/s\n")
     bench.now = 3.0
     assert bench.driver.call_step_handler(DEPENDENTS) == f"{API}, {s.ROLLING} running"
     [started] = [asked.command.display_text for asked in bench.transport.asked if asked.name == "start-neighbours"]
@@ -220,8 +220,8 @@ def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(
 
 def test_rolling_snapshots_stay_stopped_while_their_directory_is_a_dead_mount(bench: Bench) -> None:
     """Starting that container would never end."""
-    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_dependents=b"")
-    answer(bench, dependents=up(API), snapshot_listing=failed(TIMED_OUT, ""))
+    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
+    answer(bench, neighbours=up(API), snapshot_listing=failed(TIMED_OUT, ""))
     assert bench.driver.call_step_handler(DEPENDENTS) == f"{API} running"
 
 
@@ -245,8 +245,8 @@ def test_no_dependent_is_started_if_none_was_running(bench: Bench) -> None:
 def test_a_dependent_that_does_not_stay_up_is_named_in_the_error(
     bench: Bench, before: str, after: str, ill: str
 ) -> None:
-    answer(bench, restore_state=f"stopped={API}\nstopped={SCHEDULER}\n", start_dependents=b"")
-    answer(bench, dependents=[before, after])
+    answer(bench, restore_state=f"stopped={API}\nstopped={SCHEDULER}\n", start_neighbours=b"")
+    answer(bench, neighbours=[before, after])
     if not ill:
         assert bench.driver.call_step_handler(DEPENDENTS) == f"{API}, {SCHEDULER} running"
         return

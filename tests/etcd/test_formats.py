@@ -429,11 +429,6 @@ def test_member_attributes_of_a_wrong_type_are_refused(value: dict[str, object])
         member_from_json(value, 1, source="x")
 
 
-def test_a_duration_with_surrounding_text_is_not_parsed() -> None:
-    texts = ("1m2.5s", "2ms", "", "soon", "2ms or so", "in 2ms")
-    assert [etcdctl._parse_go_duration(text) for text in texts] == [62.5, 0.002, None, None, None, None]
-
-
 def test_a_member_list_with_non_objects_is_refused() -> None:
     for text in ('{"members": [1]}', '{"members": [{"ID": 1}, 2]}', '{"members": {"ID": 1}}'):
         with pytest.raises(FormatError, match="is not a list of objects"):

@@ -194,7 +194,7 @@ def test_a_file_over_the_size_or_value_limit_is_refused(monkeypatch: pytest.Monk
     monkeypatch.setattr(codec, "VALUES", 1000)
     with pytest.raises(Malformed, match=r"more than the limit of 1,000 values"):
         decode_json_value([0] * 1001, tuple[int, ...], "x")
-    monkeypatch.setattr(offline, "MOST", 10)
+    monkeypatch.setattr("fleetrecover.bounds.SAVED_FILE", 10)
     (tmp_path / "s.json").write_text(offline.serialize_saved_survey(SavedSurvey(FakeFleet.broken(3).survey())))
     with pytest.raises(InputError, match="larger than the limit of 10 bytes"):
         offline.read_saved_survey(tmp_path / "s.json")

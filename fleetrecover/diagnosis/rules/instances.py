@@ -59,6 +59,18 @@ from fleetrecover.runtime import (
     uses_systemd_unit,
 )
 
+CONNECTION_ERRORS = (
+    *(
+        FindingType(kind, Severity.ERROR, "{problem}", check="login", degrades=False)
+        for kind in ("unreachable", "not-ready", "login", "host-key", "sudo")
+    ),
+    *(
+        FindingType(kind, Severity.ERROR, "{problem}", check="login")
+        for kind in ("remote", "command", "unknown", "too-much", "answer")
+    ),
+)
+"""One type for each `RemoteError.kind`. Each registers its code for `finding_type_of`. The text comes from the error."""
+
 
 def connection_and_runtime_findings(survey: Survey, options: RecoverOptions) -> list[Finding]:
     """Report why a node cannot be reached, or else what is wrong with its runtime and its containers."""

@@ -471,10 +471,6 @@ du -sk 'it'"'"'s $HOME; a b'
 is-root: at most 20.0 s, 8388608 bytes, exit codes 0,1
 [ "$(id -u)" = 0 ] && readlink /proc/1/ns/mnt >/dev/null && echo root=1
 
-=== sudo_asks
-sudo-asks: at most 20.0 s, 8388608 bytes, exit codes 0,1
-sudo -n sh -c :
-
 === engine_offer
 engine-offer: at most 30.0 s, 8388608 bytes, exit codes 0
 cli=docker FR_LABEL=fleetrecover.helper
