@@ -19,7 +19,7 @@ import pytest
 from fleetrecover.errors import InputError
 from fleetrecover.lab import packages, system
 from fleetrecover.lab.install import block_service_starts
-from fleetrecover.remote.config import parser, tokens
+from fleetrecover.remote.config import tokens
 
 UNAVAILABLE = "not on this machine: "
 PERSONAL = (
@@ -93,8 +93,7 @@ def _no_real_home(request: pytest.FixtureRequest, empty_home: Path) -> Iterator[
         return empty_home
 
     with pytest.MonkeyPatch.context() as patch:
-        for module in (tokens, parser):  # like ssh(1), they ignore $HOME
-            patch.setattr(module, "find_home_directory", home)
+        patch.setattr(tokens, "find_home_directory", home)  # like ssh(1), it ignores $HOME
         if request.node.get_closest_marker("slow"):  # pip and Go need their settings and caches
             patch.setenv("XDG_STATE_HOME", str(empty_home))
         else:

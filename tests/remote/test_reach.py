@@ -67,7 +67,7 @@ def test_an_answer_of_the_port_shows_life_unless_it_may_be_a_tunnels():
         assert [proves_host_is_up(tunnel, reach) for reach in Reach] == [False, False, True, True, True]
 
 
-@pytest.mark.parametrize("client", ["", find_ssh_client()])
+@pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 @pytest.mark.parametrize(
     ("inventory", "config", "expected"),
     [
@@ -77,12 +77,10 @@ def test_an_answer_of_the_port_shows_life_unless_it_may_be_a_tunnels():
         ({"connect_timeout": 20}, "60", (20, 20, 2)),
     ],
 )
-def test_connect_timeout_comes_from_the_inventory_or_else_the_ssh_configuration(
-    tmp_path, client, inventory, config, expected
-):
+def test_connect_timeout_comes_from_the_inventory_or_else_the_ssh_configuration(tmp_path, inventory, config, expected):
     (tmp_path / "config").write_text(f"ConnectTimeout {config}\n")
     fleet = Fleet("prod", (Host("etcd1", "10.0.0.1"),), SshSettings(**inventory))
-    target = TargetResolver(fleet, config=str(tmp_path / "config"), client=client).resolve_target(fleet.hosts[0])
+    target = TargetResolver(fleet, config=str(tmp_path / "config")).resolve_target(fleet.hosts[0])
     assert (target.connect_timeout, target.login_timeout, target.timeout_factor) == expected
 
 

@@ -9,17 +9,7 @@ from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 
-_CLIENT = ""
-
-
-@pytest.fixture(params=["asked of ssh", "read here"], autouse=True)
-def client(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    """All of it holds with a client and without."""
-    found = find_ssh_client() if request.param == "asked of ssh" else ""
-    if request.param == "asked of ssh" and not found:
-        pytest.skip("needs the ssh client")
-    monkeypatch.setattr("tests.remote.test_settings._CLIENT", found)
-    return found
+pytestmark = pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 
 
 def target(tmp_path: Path, config: str = "", *, ssh: SshSettings | None = None, **host: object) -> Target:
@@ -27,7 +17,7 @@ def target(tmp_path: Path, config: str = "", *, ssh: SshSettings | None = None, 
     path.write_text(config)
     values = {"name": "etcd1", "address": "10.0.0.1", **host}
     fleet = Fleet("prod", (Host(**values),), ssh=ssh or SshSettings())  # type: ignore[arg-type]
-    return TargetResolver(fleet, config=str(path), client=_CLIENT).resolve_target(fleet.hosts[0])
+    return TargetResolver(fleet, config=str(path)).resolve_target(fleet.hosts[0])
 
 
 def test_the_inventory_wins_over_the_config(tmp_path: Path) -> None:

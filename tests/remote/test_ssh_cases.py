@@ -23,17 +23,18 @@ from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.config.tokens import find_home_directory, find_login_name
 
+pytestmark = pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
+
 
 @dataclass(frozen=True)
 class Case:
-    """A configuration, a host of the inventory, and what is right; `needs_client`: it is refused where there is none."""
+    """A configuration, a host of the inventory, and what is right."""
 
     name: str
     config: str
     host: str
     right: dict[str, Any]
     inventory: dict[str, Any] = field(default_factory=dict)
-    needs_client: bool = False
 
 
 HOP = {"port": 22, "key": None}
@@ -225,8 +226,8 @@ CASES = [
         "e",
         {"known_hosts": ["/a", "/b c", "/g"]},
     ),
-    # only ssh itself knows
-    Case("exec", 'Match exec "test %h = e"\n  Port 3\n', "e", {"port": 3}, needs_client=True),
+    # Match exec and canonical
+    Case("exec", 'Match exec "test %h = e"\n  Port 3\n', "e", {"port": 3}),
     Case("exec-not-needed", 'Match host other exec "exit 1"\n  Port 3\n', "e", {"port": 22}),
     Case("canonical", "CanonicalizeHostname no\nMatch canonical\n  Port 3\n", "e", {"port": 22}),
 ]
@@ -258,27 +259,15 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
 
 
 @pytest.mark.sampled(first=11)
-@pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_each_ssh_config_case_resolves_as_in_openssh(tmp_path: Path, case: Case) -> None:
     found = entry(tmp_path, case, find_ssh_client())
     assert {key: found[key] for key in case.right} == case.right
 
 
-@pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 def test_a_hostname_outside_any_host_block_applies_to_each_host(tmp_path: Path) -> None:
     case = Case("literal", "HostName 10.1.1.1\n", "e", {})
     assert entry(tmp_path, case, find_ssh_client())["address"] == "10.1.1.1"
-
-
-@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
-def test_without_an_ssh_client_a_config_resolves_the_same_or_is_refused(tmp_path: Path, case: Case) -> None:
-    if case.needs_client:
-        with pytest.raises(InputError, match=r"config, line \d+: "):
-            entry(tmp_path, case, "")
-        return
-    found = entry(tmp_path, case, "")
-    assert {key: found[key] for key in case.right} == case.right
 
 
 BROKEN = [
@@ -296,52 +285,23 @@ BROKEN = [
     ("IdentitiesOnly perhaps\n", 1, "perhaps|identitiesonly"),
     ("AddressFamily ipv4\n", 1, "ipv4|addressfamily"),
     ("Host\n", 1, "host|no argument"),
-    ("\ufeffHost e\n", 1, "bad configuration option|not a known keyword"),
+    ("\ufeffHost e\n", 1, "bad configuration option"),
     ("UserKnownHostsFile none /kh\n", 1, "none"),
 ]
 
 
-@pytest.mark.parametrize("client", ["ssh", ""])
 @pytest.mark.parametrize(
     ("config", "line", "word"), BROKEN, ids=[each[0].split("\n")[0].strip() or "x" for each in BROKEN]
 )
-def test_an_invalid_config_is_refused_with_file_and_line(
-    tmp_path: Path, config: str, line: int, word: str, client: str
-) -> None:
-    found = find_ssh_client() if client else ""
-    if client and not found:
-        pytest.skip("needs the ssh client")
+def test_an_invalid_config_is_refused_with_file_and_line(tmp_path: Path, config: str, line: int, word: str) -> None:
     with pytest.raises(InputError) as caught:
-        entry(tmp_path, Case("x", config, "e", {}), found)
+        entry(tmp_path, Case("x", config, "e", {}), find_ssh_client())
     said = caught.value.message.lower()
     assert f"{tmp_path}/config".lower() in said
     assert f"line {line}" in said
     assert any(each in said for each in word.split("|")), said
     assert caught.value.hint
     assert caught.value.code == 3
-
-
-REFUSED_WITHOUT = [
-    "ProxyJump a b c\n",
-    "CanonicalizeHostname yes\n",
-    "CanonicalDomains example.net\n",
-    "BindInterface lo\n",
-    "ProxyUseFdpass yes\n",
-    "PKCS11Provider /lib/p.so\n",
-    "KnownHostsCommand /bin/true\n",
-    "IgnoreUnknown UseKeychain\n",
-    "Include ~/%h\n",
-    "Include /x/${HOME}\n",
-    "Match exec true\n",
-    "HostName %n.example.net\n",
-]
-
-
-@pytest.mark.parametrize("config", REFUSED_WITHOUT)
-def test_a_config_that_needs_the_ssh_client_is_refused_without_one(tmp_path: Path, config: str) -> None:
-    with pytest.raises(InputError, match=r"config, line 1: ") as caught:
-        entry(tmp_path, Case("x", config, "e", {}), "")
-    assert "install the OpenSSH client" in str(caught.value.hint)
 
 
 def test_a_missing_ssh_config_file_is_an_input_error(tmp_path: Path) -> None:
@@ -361,19 +321,17 @@ def test_a_missing_ssh_config_file_is_an_input_error(tmp_path: Path) -> None:
     ],
 )
 def test_an_unknown_token_is_named(tmp_path: Path, token: str) -> None:
-    for client in {find_ssh_client(), ""}:
-        with pytest.raises(InputError) as caught:
-            entry(tmp_path, Case("x", token, "e", {}), client)
-        assert token.split(maxsplit=1)[0] in caught.value.message
-        assert caught.value.hint
+    with pytest.raises(InputError) as caught:
+        entry(tmp_path, Case("x", token, "e", {}), find_ssh_client())
+    assert token.split(maxsplit=1)[0] in caught.value.message
+    assert caught.value.hint
 
 
 def test_an_included_file_that_others_can_write_is_not_read(tmp_path: Path) -> None:
     (tmp_path / "open").write_text("User x\n")
     (tmp_path / "open").chmod(0o666)
-    for client in {find_ssh_client(), ""}:
-        with pytest.raises(InputError, match=r"Bad owner or permissions on .*open"):
-            entry(tmp_path, Case("x", "Include @HERE@/open\n", "e", {}), client)
+    with pytest.raises(InputError, match=r"Bad owner or permissions on .*open"):
+        entry(tmp_path, Case("x", "Include @HERE@/open\n", "e", {}), find_ssh_client())
 
 
 # --- how ssh is asked
@@ -388,7 +346,6 @@ exec {ssh} "$@"
 """
 
 
-@pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 def test_destinations_are_resolved_once_each_and_in_parallel(tmp_path: Path) -> None:
     """No answer is given before all have been asked: one after another, it would never end."""
     log, here = tmp_path / "log", tmp_path / "here"
@@ -402,16 +359,8 @@ def test_destinations_are_resolved_once_each_and_in_parallel(tmp_path: Path) -> 
         assert len(resolve_ssh_targets(fleet, settings)) == 12
     asked = log.read_text().splitlines()
     assert len([line for line in asked if "-- 10.0.0." in line]) == 12
-    assert len([line for line in asked if line.endswith("-- host")]) == 1  # for all that are named plainly
+    assert len([line for line in asked if line.endswith("-- jump")]) == 1
     assert len([line for line in asked if line.endswith("-- default")]) == 1
-
-
-def test_an_ssh_client_without_option_g_falls_back_to_the_builtin_parser(tmp_path: Path) -> None:
-    stub = tmp_path / "ssh"
-    stub.write_text("#!/bin/sh\necho \"ssh: illegal option -- 'G'\" >&2\nexit 255\n")
-    stub.chmod(0o755)
-    case = next(case for case in CASES if case.name == "crlf")
-    assert entry(tmp_path, case, str(stub))["port"] == 2222
 
 
 @pytest.mark.long

@@ -1,4 +1,4 @@
-"""`hosts --json` against `ssh -G`, on random configurations: our readings of it, and the reading without a client."""
+"""`hosts --json` against `ssh -G`, on random configurations."""
 
 from __future__ import annotations
 
@@ -118,13 +118,13 @@ def simple(command: str, said: dict[str, list[str]], world: World) -> str:
     return re.sub("%.", lambda found: tokens[found[0]], command)
 
 
-def got(world: World, config: Path, client: str) -> dict[str, Any] | InputError:
+def got(world: World, config: Path) -> dict[str, Any] | InputError:
     host = Host("h", world.host, user=world.user, port=world.port, gateway=world.gateway)
     fleet = Fleet("c", (host,))
     try:
-        [entry] = ssh_settings_document(
-            fleet, resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(config), client=client))
-        )["hosts"]
+        [entry] = ssh_settings_document(fleet, resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(config))))[
+            "hosts"
+        ]
     except InputError as error:
         return error
     del entry["name"], entry["agent"]
@@ -133,11 +133,11 @@ def got(world: World, config: Path, client: str) -> dict[str, Any] | InputError:
     return found
 
 
-def check(seed: int, directory: Path, found_by: dict[str, int]) -> None:
+def check(seed: int, directory: Path) -> None:
     world = make(seed)
     config = world.write(directory)
     wanted = right(world, config)
-    asked = got(world, config, find_ssh_client())
+    asked = got(world, config)
     if wanted is None:
         assert isinstance(asked, InputError), f"ssh refuses it, and we do not\n{world.told()}"
     elif isinstance(asked, InputError) and "jump hosts in a row" in asked.message:
@@ -146,25 +146,14 @@ def check(seed: int, directory: Path, found_by: dict[str, int]) -> None:
     else:
         assert not isinstance(asked, InputError), f"{asked.message}\n{world.told()}"
         assert asked == wanted, f"{asked}\n{wanted}\n{world.told()}"
-    read = got(world, config, "")
-    if isinstance(read, InputError):
-        assert read.hint
-        found_by["refused" if wanted is not None else "wrong"] += 1
-    else:
-        assert wanted is not None, f"read though ssh refuses it\n{world.told()}"
-        assert read == wanted, f"read\n{read}\nssh says\n{wanted}\n{world.told()}"
-        found_by["read"] += 1
 
 
 def run(count: int, directory: Path) -> None:
     print(f"seeds {FIRST} to {FIRST + count - 1} (FLEETRECOVER_SSH_SEED={FIRST})")
-    found_by = {"read": 0, "refused": 0, "wrong": 0}
     for seed in range(FIRST, FIRST + count):
         place = directory / str(seed)
         place.mkdir()
-        check(seed, place, found_by)
-    print(found_by)
-    assert found_by["read"] > found_by["refused"], "the reading without a client must not live by refusing"
+        check(seed, place)
 
 
 @pytest.mark.slow

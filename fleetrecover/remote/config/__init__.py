@@ -1,1 +1,1 @@
-"""Resolve the user's ssh configuration the way `ssh -G` does."""
+"""Resolve the user's ssh configuration with `ssh -G`."""

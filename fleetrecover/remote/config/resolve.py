@@ -1,4 +1,4 @@
-"""Resolve one host's ssh configuration with `ssh -G`, if the workstation has ssh(1).
+"""Resolve one host's ssh configuration with `ssh -G`.
 
     hostname 10.0.0.11
     user core
@@ -7,6 +7,7 @@
     proxyjump ops@bastion:2222
 
 So Match, Include, comments, quotes and CanonicalizeHostname mean what they mean to ssh. Nothing is connected to.
+A workstation without ssh(1) gets OpenSSH's defaults, provided that it has no configuration.
 """
 
 from __future__ import annotations
@@ -22,9 +23,12 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from fleetrecover import limits
+from fleetrecover import bounds, limits
 from fleetrecover.errors import InputError
 from fleetrecover.language import _, join_text
+from fleetrecover.remote.config import tokens
+from fleetrecover.util.files import read_bytes, unreadable_file_error
+from fleetrecover.util.text import is_ip_address
 
 ENVIRONMENT = "FLEETRECOVER_SSH_CONFIG"
 """Names the user's ssh configuration, which is then read alone, as with `ssh -F`."""
@@ -32,6 +36,11 @@ ENVIRONMENT = "FLEETRECOVER_SSH_CONFIG"
 LISTS = ("userknownhostsfile", "globalknownhostsfile")
 """Keywords with several paths on one line of `ssh -G`."""
 
+SYSTEM_CONFIG = Path("/etc/ssh/ssh_config")
+
+_DEFAULT_KEYS = tuple(
+    f"~/.ssh/id_{kind}" for kind in ("rsa", "ecdsa", "ecdsa_sk", "ed25519", "ed25519_sk", "xmss", "dsa")
+)
 _NOISE = ("Pseudo-terminal will not be allocated",)
 _NO_DUMP = re.compile(r"(unknown|illegal|invalid) option -- '?G", re.IGNORECASE)
 
@@ -121,6 +130,47 @@ def query_default_identities(client: str) -> tuple[str, ...]:
     if code != 0 or not out:  # before 7.9, -F none was a file's name
         _, out, _ = _run_ssh_config_dump([client, "-F", "/dev/null", "-T", "-G", "--", "default"], "default")
     return parse_ssh_config_dump(out).get("identityfile", ())
+
+
+def resolve_without_client(config: str | None, query: Query) -> Resolved:
+    """Return OpenSSH's defaults, as `ssh -G` prints them. Raises InputError if there is a configuration to apply."""
+    for path in _list_config_files(config):
+        # To ignore a HostName or a ProxyJump could lead to another machine than the operator means.
+        if _has_settings(path):
+            raise InputError(
+                _("{path} can only be read with `ssh` of OpenSSH 6.8 or later, which is not installed", path=path),
+                hint=_(
+                    "install the package openssh-client (openssh-clients on RHEL and SUSE). To connect without this "
+                    "file, run `export FLEETRECOVER_SSH_CONFIG=none`"
+                ),
+            )
+    values = {
+        "hostname": (query.host if is_ip_address(query.host) else query.host.lower(),),
+        "user": (query.user or tokens.find_login_name(),),
+        "port": (str(query.port or 22),),
+        "proxyjump": (query.jump or "none",),
+        "identityfile": _DEFAULT_KEYS,
+        "userknownhostsfile": ("~/.ssh/known_hosts", "~/.ssh/known_hosts2"),
+        "globalknownhostsfile": ("/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2"),
+    }
+    return Resolved(values, defaults=_DEFAULT_KEYS)
+
+
+def _list_config_files(config: str | None) -> list[Path]:
+    """Return the files that ssh(1) would read. It skips a default file that it cannot open."""
+    if config is None:
+        defaults = (tokens.find_home_directory() / ".ssh" / "config", SYSTEM_CONFIG)
+        return [path for path in defaults if os.access(path, os.R_OK)]
+    return [] if config.lower() == "none" else [Path(config)]
+
+
+def _has_settings(path: Path) -> bool:
+    """Return whether a file has anything but blank lines and comments."""
+    try:
+        lines = read_bytes(path, bounds.SOURCE_FILE).splitlines()
+    except OSError as error:
+        raise unreadable_file_error(path, error, _("it is part of the ssh configuration")) from error
+    return any(line.strip() and not line.lstrip().startswith(b"#") for line in lines)
 
 
 def parse_ssh_config_dump(text: str) -> dict[str, tuple[str, ...]]:

@@ -21,7 +21,6 @@ from fleetrecover import limits
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host
-from fleetrecover.remote.config import parser
 from fleetrecover.remote.config.resolve import (
     JumpLoop,
     NoDump,
@@ -31,6 +30,7 @@ from fleetrecover.remote.config.resolve import (
     find_ssh_client,
     query_default_identities,
     query_ssh_config,
+    resolve_without_client,
 )
 from fleetrecover.remote.config.tokens import Tokens, expand_tilde_path
 from fleetrecover.remote.credentials import Account, SecretKind
@@ -39,8 +39,6 @@ from fleetrecover.util.secrets import register_secrets
 DEFAULT_PORT = 22
 _GATEWAY = re.compile(r"(?:(?P<user>.+)@)?(?:\[(?P<bracketed>[^\[\]]+)\]|(?P<host>[^:@\[\]]+))(?::(?P<port>\d+))?")
 _MAX_HOPS = 8
-_PLAIN = re.compile(r"(?:(?:0|[1-9]\d{0,2})(?:\.(?!$)|$)){4}|(?=.*[a-z])[a-z0-9][a-z0-9.-]*")
-"""Addresses and names that ssh(1) accepts unchanged."""
 _FAMILIES = {"inet": socket.AF_INET, "inet6": socket.AF_INET6}
 _SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 AGENT = "SSH_AUTH_SOCK"
@@ -175,8 +173,6 @@ class TargetResolver:
     _targets: Once[Host, Target] = field(default_factory=Once, init=False, repr=False)
     _answers: Once[Query, Resolved] = field(default_factory=Once, init=False, repr=False)
     _defaults: Once[str, tuple[str, ...]] = field(default_factory=Once, init=False, repr=False)
-    _alike: Once[str | None, bool] = field(default_factory=Once, init=False, repr=False)
-    _shared: Once[Query, Resolved] = field(default_factory=Once, init=False, repr=False)
 
     def resolve_target(self, host: Host) -> Target:
         """Return a host's cached connection settings. Raises InputError if the configuration is invalid."""
@@ -279,26 +275,11 @@ class TargetResolver:
 
     def _read_ssh_config(self, query: Query) -> Resolved:
         if self.client:
-            # A client from before 6.8 cannot say what it makes of its configuration: then the files are read here.
             with suppress(NoDump):
-                return replace(
-                    self._query_ssh_client(query),
-                    defaults=self._defaults.get_or_compute(self.client, lambda: query_default_identities(self.client)),
-                )
-        return parser.resolve_from_files(self.config, query)
-
-    def _query_ssh_client(self, query: Query) -> Resolved:
-        """Query ssh(1), only once for all hosts if its configuration has no host-specific settings."""
-        plain = query.jump is None and _PLAIN.fullmatch(query.host) is not None
-        if not plain or not self._alike.get_or_compute(self.config, lambda: parser.is_same_for_all_hosts(self.config)):
-            return query_ssh_config(self.client, self.config, query)
-        one = replace(query, host="host")
-        try:
-            found = self._shared.get_or_compute(one, lambda: query_ssh_config(self.client, self.config, one))
-        except InputError:
-            return query_ssh_config(self.client, self.config, query)  # which names the host
-        values = {key: value for key, value in found.values.items() if key not in ("host", "controlpath")}
-        return replace(found, values={**values, "hostname": (query.host,)})
+                found = query_ssh_config(self.client, self.config, query)
+                defaults = self._defaults.get_or_compute(self.client, lambda: query_default_identities(self.client))
+                return replace(found, defaults=defaults)
+        return resolve_without_client(self.config, query)
 
     def _list_identity_files(self, found: Resolved, tokens: Tokens) -> tuple[Path, ...]:
         """Return the keys that are configured, else the default ones that exist."""
