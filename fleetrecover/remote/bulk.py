@@ -67,7 +67,7 @@ def build_ssh_argv(client: str, target: Target, timeout: float, *words: str) -> 
     options = [
         "BatchMode=yes",
         "StrictHostKeyChecking=yes",
-        f"UserKnownHostsFile={' '.join(_quote_config_path(p) for p in target.known_hosts) or '/dev/null'}",
+        f"UserKnownHostsFile={' '.join(quote_config_path(p) for p in target.known_hosts) or '/dev/null'}",
         "GlobalKnownHostsFile=/dev/null",
         "UpdateHostKeys=no",
         "PasswordAuthentication=no",
@@ -82,8 +82,8 @@ def build_ssh_argv(client: str, target: Target, timeout: float, *words: str) -> 
         "ServerAliveInterval=5",
         format_keepalive_option(target),
         "LogLevel=ERROR",
-        *(f"IdentityFile={_quote_config_path(p)}" for p in target.keys),
-        *(f"CertificateFile={_quote_config_path(p)}" for p in target.certificates),
+        *(f"IdentityFile={quote_config_path(p)}" for p in target.keys),
+        *(f"CertificateFile={quote_config_path(p)}" for p in target.certificates),
         *(["IdentitiesOnly=yes"] if target.only_keys else []),
         *build_agent_options(target.agent),
         *([f"HostKeyAlias={target.alias}"] if target.alias else []),
@@ -106,7 +106,7 @@ def build_agent_options(path: str | None) -> list[str]:
     """Return the option that selects the agent. None is needed if its socket is in the environment."""
     if path is None:
         return ["IdentityAgent=none"]
-    return [] if path == os.environ.get(AGENT) else [f"IdentityAgent={_quote_config_path(Path(path))}"]
+    return [] if path == os.environ.get(AGENT) else [f"IdentityAgent={quote_config_path(Path(path))}"]
 
 
 def _build_proxy_command(client: str, target: Target, timeout: float) -> str:
@@ -118,7 +118,7 @@ def _build_proxy_command(client: str, target: Target, timeout: float) -> str:
     return (target.proxy_command or "").replace("%", "%%")
 
 
-def _quote_config_path(path: Path) -> str:
+def quote_config_path(path: Path) -> str:
     """Return a path as a word of ssh_config: in quotes, with `%` taken literally."""
     return '"' + str(path).replace("%", "%%") + '"'
 

@@ -33,7 +33,13 @@ from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, openssh_errors
 from fleetrecover.remote.askpass import Askpass, serve_askpass
-from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, ProcessWire, format_keepalive_option
+from fleetrecover.remote.bulk import (
+    CONNECTION_LOST,
+    BulkUnavailable,
+    ProcessWire,
+    format_keepalive_option,
+    quote_config_path,
+)
 from fleetrecover.remote.carrier import WIRE_LOG, Carrier, parse_pre_version_banner, sshd_penalty_error
 from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
@@ -108,7 +114,7 @@ def build_master_argv(
         *STRICT,
         *target.undone,
         "ControlMaster=yes",
-        f"ControlPath={_quote_config_path(socket)}",
+        f"ControlPath={quote_config_path(socket)}",
         "ControlPersist=no",
     ]
     options.append(f"ConnectTimeout={max(1, round(timeout))}")
@@ -117,11 +123,11 @@ def build_master_argv(
     elif target.proxy_command is None:
         options += ["ProxyJump=none", "ProxyCommand=none"]
     if target.own_keys:
-        options += [f"IdentityFile={_quote_config_path(path)}" for path in target.keys]
+        options += [f"IdentityFile={quote_config_path(path)}" for path in target.keys]
     if target.must_load:
         options.append("IdentitiesOnly=yes")
     if target.own_known_hosts:
-        options += [f"UserKnownHostsFile={_quote_config_path(path)}" for path in target.known_hosts]
+        options += [f"UserKnownHostsFile={quote_config_path(path)}" for path in target.known_hosts]
         options.append("GlobalKnownHostsFile=/dev/null")
     argv = [client, *(["-F", config] if config is not None else []), "-N", "-T"]
     for option in options:
@@ -139,11 +145,6 @@ def build_session_argv(client: str, target: Target, socket: Path, *words: str, f
     for option in ("BatchMode=yes", "ControlMaster=no", "RequestTTY=no", "ProxyCommand=exit 255", "LogLevel=ERROR"):
         argv += ["-o", option]
     return [*argv, "-S", str(socket), *(["-W", forward] if forward else []), "--", target.address, *words]
-
-
-def _quote_config_path(path: Path) -> str:
-    """Return a path as a word of ssh_config: in quotes, with `%` taken literally."""
-    return '"' + str(path).replace("%", "%%") + '"'
 
 
 class OpenSshTransport(Carrier):
@@ -412,7 +413,7 @@ class _Master:
             host_keys=self._host_keys,
         )
         with suppress(LoginFailed, _Repeat):  # which is how a scan ends
-            scanner._attempt_login((*_SCANNING, f"UserKnownHostsFile={_quote_config_path(file)}"))
+            scanner._attempt_login((*_SCANNING, f"UserKnownHostsFile={quote_config_path(file)}"))
         scanner.close()
         words = file.read_text().split() if file.exists() else []
         return HostKey(words[1], base64.b64decode(words[2]), "") if len(words) >= 3 else None
@@ -448,7 +449,7 @@ class _Master:
             self._client, self._config, target, self._socket, self._prepare_proxy_command(), self._timeout
         )
         if target is not self.target:  # of several such options only the first counts
-            overrides = (*overrides, "UserKnownHostsFile=" + " ".join(map(_quote_config_path, target.known_hosts)))
+            overrides = (*overrides, "UserKnownHostsFile=" + " ".join(map(quote_config_path, target.known_hosts)))
         return [client, *(word for option in overrides for word in ("-o", option)), *rest]
 
     def _attempt_login(self, options: Sequence[str] = ()) -> None:
