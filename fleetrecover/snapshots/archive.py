@@ -15,6 +15,7 @@ and by a limit, and must start like an etcd database.
 from __future__ import annotations
 
 import bz2
+import gzip
 import lzma
 import posixpath
 import re
@@ -27,7 +28,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import partial
-from typing import IO
+from typing import IO, Any
 
 from fleetrecover import bounds
 from fleetrecover.commands.packed import PackedDatabase
@@ -75,6 +76,11 @@ class ArchiveKind(StrEnum):
 
 
 _COMPRESSED = {b"\x1f\x8b": ArchiveKind.GZIP, b"BZh": ArchiveKind.BZIP2, b"\xfd7zXZ\0": ArchiveKind.XZ}
+_OPENERS: Mapping[ArchiveKind, Callable[[IO[bytes]], Any]] = {
+    ArchiveKind.GZIP: gzip.open,
+    ArchiveKind.BZIP2: bz2.open,
+    ArchiveKind.XZ: lzma.open,
+}
 
 
 @dataclass(frozen=True)
@@ -194,13 +200,13 @@ def locate_database(file: IO[bytes], path: str) -> tuple[PackedDatabase, Unpacke
 
 
 def _decompress_chunks(file: IO[bytes], kind: ArchiveKind, source: str) -> Iterator[bytes]:
-    if kind not in (ArchiveKind.BZIP2, ArchiveKind.XZ):
-        yield from _gunzip(file, source) if kind is ArchiveKind.GZIP else _read_chunks(file)
+    if kind not in _OPENERS:
+        yield from _read_chunks(file)
         return
     try:
-        with bz2.open(file) if kind is ArchiveKind.BZIP2 else lzma.open(file) as stream:
+        with _OPENERS[kind](file) as stream:
             yield from _read_chunks(stream)
-    except (OSError, EOFError, lzma.LZMAError) as error:
+    except (OSError, EOFError, zlib.error, lzma.LZMAError) as error:
         raise FormatError(_("damaged {kind}: {error}", kind=kind.value, error=error), source=source) from error
 
 
@@ -227,26 +233,6 @@ def _read_database_from_tar(file: IO[bytes], source: str) -> Iterator[bytes]:
 def _read_chunks(file: IO[bytes]) -> Iterator[bytes]:
     while chunk := file.read(_CHUNK):
         yield chunk
-
-
-def _gunzip(file: IO[bytes], source: str) -> Iterator[bytes]:
-    """Decompress gzip in bounded chunks. Like gzip(1), accept several members and trailing zero padding."""
-    stream = zlib.decompressobj(wbits=31)
-    try:
-        for chunk in _read_chunks(file):
-            left = chunk
-            while left:
-                if stream.eof:
-                    left = left.lstrip(b"\0")
-                    if not left:
-                        break
-                    stream = zlib.decompressobj(wbits=31)
-                yield stream.decompress(left, _CHUNK)
-                left = stream.unused_data if stream.eof else stream.unconsumed_tail
-    except zlib.error as error:
-        raise FormatError(_("damaged gzip: {error}", error=error), source=source) from error
-    if not stream.eof:
-        raise FormatError(_("the gzip is truncated"), source=source)
 
 
 def _write_database_chunks(

@@ -69,7 +69,7 @@ def test_every_archive_format_yields_the_database(data: bytes, name: str, kind: 
         (zip_of((f"/backup/{NAME}", WHOLE), method=zipfile.ZIP_BZIP2), "method 12"),
         (zip_of(*((f"/backup/{n}", b"") for n in range(99))), "99 entries"),
         (rke_zip(NAME, WHOLE)[:-40], "damaged zip"),
-        (gzip.compress(WHOLE)[:-40], "truncated"),
+        (gzip.compress(WHOLE)[:-40], "damaged gzip: Compressed file ended before"),
         (gzip.compress(b"no database" * 99), "does not contain an etcd database"),
     ],
     ids=range(18),  # the bytes hold the time at which they were packed
