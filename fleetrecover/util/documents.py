@@ -1,4 +1,4 @@
-"""Parse TOML, YAML and JSON files within the limits of `bounds` on nesting, values and alias expansion."""
+"""Parse TOML, YAML and JSON within the limits of `bounds` on nesting, values and alias expansion."""
 
 from __future__ import annotations
 
@@ -16,7 +16,6 @@ class OverLimit(ValueError):
     """A document exceeds a limit. The message names the limit; the caller adds the file."""
 
 
-TOO_DEEP = _("it is nested too deeply (the limit is {file_depth} levels)", file_depth=bounds.FILE_DEPTH)
 _LONG_KEY = (
     rf"""(?<![\w-])(?:(?:[\w-]++|"(?:[^"\\\n]|\\.){{0,256}}+"|'[^'\n]*+')[ \t]*+\.[ \t]*+){{{bounds.FILE_DEPTH}}}"""
 )
@@ -28,39 +27,49 @@ def parse_toml(text: str) -> dict[str, Any]:
 
     # tomllib needs quadratic time and memory for the parts of a dotted key
     if text.count(".") >= bounds.FILE_DEPTH and re.search(_LONG_KEY, text):
-        raise OverLimit(TOO_DEEP)
+        raise _too_deep_error(bounds.FILE_DEPTH)
     try:
         found = tomllib.loads(text)
     except RecursionError:
-        raise OverLimit(TOO_DEEP) from None
-    _check_depth(found)
+        raise _too_deep_error(bounds.FILE_DEPTH) from None
+    _check_depth(found, bounds.FILE_DEPTH)
     return found
 
 
-def parse_json(text: str, **options: Any) -> Any:
-    """Return the document; `options` are those of `json.loads`. Raises ValueError: OverLimit, or JSONDecodeError."""
-    containers = text.count("[") + text.count("{")
-    if containers + text.count(",") > bounds.FILE_JSON_VALUES:
-        raise OverLimit(
-            _("it has more than the limit of {file_json_values:,} values", file_json_values=bounds.FILE_JSON_VALUES)
-        )
+def parse_json(
+    data: str | bytes, *, values: int = bounds.FILE_JSON_VALUES, depth: int = bounds.FILE_DEPTH, **options: Any
+) -> Any:
+    """Return the document. Raises ValueError: OverLimit, or JSONDecodeError.
+
+    `values` limits the opening brackets and commas, and `depth` the nesting. `options` are those of `json.loads`.
+    """
+    if isinstance(data, str):
+        containers, commas = data.count("[") + data.count("{"), data.count(",")
+    else:
+        containers, commas = data.count(b"[") + data.count(b"{"), data.count(b",")
+    if containers + commas > values:
+        raise OverLimit(_("it has more than the limit of {values:,} values", values=values))
     try:
-        found = json.loads(text, **options)
+        found = json.loads(data, **options)
     except RecursionError:
-        raise OverLimit(TOO_DEEP) from None
-    if containers > bounds.FILE_DEPTH:
-        _check_depth(found)
+        raise _too_deep_error(depth) from None
+    if containers > depth:
+        _check_depth(found, depth)
     return found
 
 
-def _check_depth(document: Any) -> None:
+def _check_depth(document: Any, depth: int) -> None:
     level = [document]
-    for __ in range(bounds.FILE_DEPTH + 1):
+    for __ in range(depth + 1):
         level = [each for each in level if isinstance(each, dict | list)]
         if not level:
             return
         level = [child for each in level for child in (each.values() if isinstance(each, dict) else each)]
-    raise OverLimit(TOO_DEEP)
+    raise _too_deep_error(depth)
+
+
+def _too_deep_error(depth: int) -> OverLimit:
+    return OverLimit(_("it is nested too deeply (the limit is {file_depth} levels)", file_depth=depth))
 
 
 def parse_yaml(text: str, loader: Any = None) -> Any:
@@ -114,7 +123,8 @@ def _enforce_yaml_limits(events: Iterable[Any]) -> None:
             values += more
         stack[-1].deepest = max(stack[-1].deepest, len(stack) - 1 + levels)
         if stack[-1].deepest > bounds.FILE_DEPTH:
-            raise OverLimit(_("line {number}: {error}", number=event.start_mark.line + 1, error=TOO_DEEP))
+            error = _too_deep_error(bounds.FILE_DEPTH)
+            raise OverLimit(_("line {number}: {error}", number=event.start_mark.line + 1, error=error))
         if values > bounds.FILE_YAML_VALUES:
             raise OverLimit(
                 _(

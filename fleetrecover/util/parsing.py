@@ -7,7 +7,6 @@ type and location, and `-v` prints the traceback.
 
 from __future__ import annotations
 
-import json
 import logging
 import math
 import traceback
@@ -20,6 +19,7 @@ from typing import Any, TypeVar
 from fleetrecover import bounds
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.language import _, format_text
+from fleetrecover.util.documents import parse_json
 
 T = TypeVar("T")
 
@@ -74,24 +74,17 @@ def load_json(
         raise FormatError(
             _("{count} bytes of JSON, more than {limit}", count=len(data), limit=limit), source=source, offset=offset
         )
-    opening, commas = _count_brackets_and_commas(data)
-    if opening + commas > values:
-        raise FormatError(_("JSON with more than {values} values", values=values), source=source, offset=offset)
     try:
-        value = json.loads(
-            data, parse_constant=_reject_nan_or_infinity, parse_float=_parse_finite_float, parse_int=parse_bounded_int
+        return parse_json(
+            data,
+            values=values,
+            depth=bounds.JSON_DEPTH,
+            parse_constant=_reject_nan_or_infinity,
+            parse_float=_parse_finite_float,
+            parse_int=parse_bounded_int,
         )
-        if opening > bounds.JSON_DEPTH:
-            _check_depth(value)
-    except (ValueError, RecursionError) as error:
+    except ValueError as error:
         raise FormatError(_("not JSON: {error}", error=error), source=source, offset=offset) from None
-    return value
-
-
-def _count_brackets_and_commas(data: str | bytes) -> tuple[int, int]:
-    if isinstance(data, str):
-        return data.count("[") + data.count("{"), data.count(",")
-    return data.count(b"[") + data.count(b"{"), data.count(b",")
 
 
 def _reject_nan_or_infinity(word: str) -> float:
@@ -115,16 +108,6 @@ def parse_bounded_int(word: str) -> int:
     if abs(value) > LARGEST:
         raise ValueError(_("{word} is too large a number", word=word[:40]))
     return value
-
-
-def _check_depth(value: Any) -> None:
-    level, depth = [value], 0
-    while level:
-        depth += 1
-        if depth > bounds.JSON_DEPTH:
-            raise ValueError(_("nested deeper than {json_depth} levels", json_depth=bounds.JSON_DEPTH))
-        inner = [each for each in level if isinstance(each, dict | list)]
-        level = [part for each in inner for part in (each.values() if isinstance(each, dict) else each)]
 
 
 def gunzip_bounded(data: bytes, size: int, source: str) -> bytes:

@@ -83,7 +83,7 @@ class TestJson:
     def test_the_number_of_json_values_is_limited(self) -> None:
         """9 MB of `{}` took 227 MB."""
         assert load_json("[{},{}]", "x", values=4) == [{}, {}]
-        with pytest.raises(FormatError, match="more than 3 values"):
+        with pytest.raises(FormatError, match="more than the limit of 3 values"):
             load_json("[{},{}]", "x", values=3)
         with pytest.raises(FormatError, match="values"):
             load_json(b"[" + b"{}," * bounds.JSON_VALUES + b"1]", "x")
