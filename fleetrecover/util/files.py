@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import errno
 import os
 import stat
@@ -41,16 +40,10 @@ def read_text(path: Path, limit: int, *, hint: str | None = None) -> str:
         data = read_bytes(path, limit)
     except OSError as error:
         raise unreadable_file_error(path, error, hint) from error
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        raise InputError(
-            _("{path}, line 1: the file is UTF-16 (it has a byte order mark)", path=path),
-            hint=_("save the file in UTF-8"),
-        )
-    data = data.removeprefix(codecs.BOM_UTF8)
     try:
-        return data.decode("utf-8")
+        return data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
-        line = data[: error.start].count(b"\n") + 1
+        line = error.object[: error.start].count(b"\n") + 1
         raise InputError(
             _("{path}, line {line}: it is not UTF-8", path=path, line=line), hint=_("save the file in UTF-8")
         ) from error

@@ -300,11 +300,14 @@ def test_files_with_a_bom_or_windows_line_endings_load(tmp_path: Path, data: byt
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
 def test_a_utf_16_file_is_refused_with_advice_to_use_utf_8(tmp_path: Path, encoding: str) -> None:
     mark = "" if encoding == "utf-16" else "\ufeff"
-    with pytest.raises(
-        InputError, match=r"hosts\.toml, line 1: the file is UTF-16 \(it has a byte order mark\)"
-    ) as caught:
+    with pytest.raises(InputError, match=r"hosts\.toml, line 1: it is not UTF-8") as caught:
         load(tmp_path, (mark + MINIMAL).encode(encoding))
     assert caught.value.hint == "save the file in UTF-8"
+
+
+def test_a_byte_order_mark_does_not_shift_the_line_of_a_byte_that_is_not_utf_8(tmp_path: Path) -> None:
+    with pytest.raises(InputError, match="line 3: it is not UTF-8"):
+        load(tmp_path, b"\xef\xbb\xbf#\n\n\xe4")
 
 
 # --- the further keys
