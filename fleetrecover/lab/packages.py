@@ -255,10 +255,9 @@ def _download_etcd_packages(version: str) -> list[bytes]:
 
 def _download_from_any_mirror(package: Package, mirrors: Sequence[str]) -> bytes | None:
     for mirror in mirrors:
-        url = f"{mirror}/{package.path}"
-        body = apt.download_url(url)
+        body = apt.download_url(f"{mirror}/{package.path}", package.sha256)
         if body is not None:
-            return apt.require_checksum(body, package.sha256, url)
+            return body
     return None
 
 
@@ -276,13 +275,9 @@ def _fetch_through_indexes(version: str, sources: Sequence[apt.Source]) -> list[
 
 def _search_package_indexes(sources: Sequence[apt.Source], names: Sequence[str]) -> Iterator[tuple[str, list[Package]]]:
     """(mirror, packages of these names) for one suite after another, apt's own suites first."""
-    arch = apt.query_dpkg_architecture()
     for mirror in apt.list_mirror_urls(sources):
         for suite in dict.fromkeys([*apt.list_base_suites(sources), *DEBIAN_SUITES]):
-            for component in ("main", "universe"):
-                text = apt.download_package_index(mirror, suite, component, arch)
-                if text is not None:
-                    yield mirror, list(apt.parse_index(text, names))
+            yield mirror, apt.query_packages(mirror, suite, names)
 
 
 def _unpack_into(target: Path, packages: Sequence[bytes]) -> None:

@@ -122,10 +122,11 @@ def run_program(
     timeout: float = 60.0,
     input: bytes | None = None,
     stdin: IO[bytes] | None = None,
+    variables: dict[str, str] | None = None,
 ) -> subprocess.CompletedProcess[bytes]:
-    """Run one program to its end, in a clean environment; LabError carries its stderr."""
+    """Run one program to its end, in a clean environment with `variables` added; LabError carries its stderr."""
     source: Any = {"input": input} if input is not None else {"stdin": stdin or subprocess.DEVNULL}
-    environment = {"PATH": SEARCH_PATH, "HOME": "/root", "LANG": "C.UTF-8"}
+    environment = {"PATH": SEARCH_PATH, "HOME": "/root", "LANG": "C.UTF-8", **(variables or {})}
     try:
         done: subprocess.CompletedProcess[bytes] = subprocess.run(
             list(argv), capture_output=True, timeout=timeout, check=False, env=environment, **source

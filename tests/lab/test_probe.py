@@ -61,7 +61,7 @@ def test_the_default_etcd_is_one_that_this_machine_can_get(monkeypatch, tmp_path
     index = [apt.Package(name, version, "", "") for version in offered for name in packages.NAMES]
     monkeypatch.setenv("FLEETRECOVER_CACHE", str(tmp_path))
     monkeypatch.setattr(apt, "query_dpkg_architecture", lambda: "amd64")
-    monkeypatch.setattr(apt, "read_apt_sources", lambda: [apt.Source("file:/mirror", ("noble",), ("main",))])
-    monkeypatch.setattr(apt, "download_url", lambda _: None)
+    monkeypatch.setattr(apt, "read_apt_sources", lambda: [apt.Source("file:/mirror", "noble")])
+    monkeypatch.setattr(apt, "download_url", lambda *_: None)
     monkeypatch.setattr(packages, "_search_package_indexes", lambda *_: [("file:/mirror", index)])
     assert packages.find_default_etcd_version.__wrapped__() == chosen

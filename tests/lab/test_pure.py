@@ -190,64 +190,15 @@ class TestKinds:
 
 
 class TestApt:
-    def test_one_line_apt_sources_are_parsed(self) -> None:
-        text = (
-            "# comment\n"
-            "deb [arch=amd64 signed-by=/k.gpg] http://mirror.example/debian/ bookworm main contrib # more\n"
-            "deb-src http://mirror.example/debian bookworm main\n"
-            "deb http://flat.example/repo ./\n"
-        )
-        assert list(apt.parse_sources_list(text)) == [
-            apt.Source("http://mirror.example/debian", ("bookworm",), ("main", "contrib"))
-        ]
-
-    def test_deb822_apt_sources_are_parsed(self) -> None:
-        text = (
-            "Types: deb deb-src\n# a comment is no end\nURIs: http://a.example/debian\n  http://b.example/debian\n"
-            "Suites: trixie trixie-updates\nComponents: main\nSigned-By:\n -----BEGIN-----\n .\n\n"
-            "Types: deb\nURIs: http://off.example\nSuites: x\nComponents: main\nEnabled: no\n\n"
-            "Types: deb-src\nURIs: http://src.example\nSuites: x\nComponents: main\n"
-        )
-        found = list(apt.parse_deb822(text))
-        assert [source.uri for source in found] == ["http://a.example/debian", "http://b.example/debian"]
-        assert found[0].suites == ("trixie", "trixie-updates")
-
-    def test_apt_sources_are_read_from_both_formats_and_a_mirror_list(self, tmp_path: Path) -> None:
-        folder = tmp_path / "sources.list.d"
-        folder.mkdir()
-        (tmp_path / "mirrors").write_text("http://fast.example/ubuntu priority:1\n# no\n")
-        (tmp_path / "sources.list").write_text("deb http://one.example/debian bookworm main\ndeb cdrom:[x]/ b main\n")
-        (folder / "a.sources").write_text(
-            f"Types: deb\nURIs: mirror+file:{tmp_path}/mirrors\nSuites: noble\nComponents: main universe\n"
-        )
-        (folder / "b.list").write_text("deb http://other.example stable tool\n")
-        (folder / "c.list.bak").write_text("deb http://bak.example stable main\n")
-        sources = apt.read_apt_sources(tmp_path)
-        assert apt.list_mirror_urls(sources) == ["http://one.example/debian", "http://fast.example/ubuntu"]
-        assert apt.list_base_suites(sources) == ["bookworm", "noble"]
-
     def test_security_mirrors_come_last(self) -> None:
-        sources = [apt.Source(uri, (), ("main",)) for uri in ("http://x/debian-security", "http://x/debian")]
+        sources = [apt.Source(uri, "trixie") for uri in ("http://x/debian-security", "http://x/debian")]
         assert apt.list_mirror_urls(sources) == ["http://x/debian", "http://x/debian-security"]
-
-    def test_the_package_index_yields_only_the_requested_package(self) -> None:
-        text = (
-            "Package: etcd-server-extra\nVersion: 1\nFilename: x\nSHA256: y\n\n"
-            "Package: etcd-server\nVersion: 3.5.16-4\nDescription: a: b\n more: text\n"
-            "Filename: pool/e.deb\nSHA256: 00\n\nPackage: etcd-client\nVersion: 1\n"
-        )
-        found = list(apt.parse_index(text, ("etcd-server", "etcd-client")))
-        assert found == [apt.Package("etcd-server", "3.5.16-4", "pool/e.deb", "00")]
 
     @pytest.mark.parametrize(
         ("version", "upstream"), [("3.3.25+dfsg-6+b6", "3.3.25"), ("1:2.36-9", "2.36"), ("weird", "")]
     )
     def test_the_upstream_version_is_taken_from_the_debian_version(self, version: str, upstream: str) -> None:
         assert apt.Package("x", version, "", "").upstream == upstream
-
-    def test_a_wrong_checksum_is_noticed(self) -> None:
-        with pytest.raises(InputError, match="checksum"):
-            apt.require_checksum(b"x", "00" * 32, "somewhere")
 
     def test_pins_are_complete(self) -> None:
         versions = {package.upstream for package in packages.KNOWN_PACKAGES}
