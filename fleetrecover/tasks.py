@@ -15,11 +15,10 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from fleetrecover import language_of_locale
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Degraded, InputError, QuorumLost, UsageError
-from fleetrecover.language import _, set_language, translate
+from fleetrecover.language import _, detect_language, set_language, translate
 from fleetrecover.remote.fab import (
     is_dry_run,
     make_fabric_task,
@@ -72,7 +71,7 @@ HELP = {
     "container": _("Use this container instead of etcd's. It may be stopped."),
     "run": _("The run's id, or its last four characters."),
 }
-set_language(language_of_locale(os.environ))
+set_language(detect_language([], os.environ))
 
 
 _HONOURED = {"dry", "echo", "ssh-config", "collection", "search-root", "debug", "no-dedupe", "write-pyc"}

@@ -103,5 +103,7 @@ def test_a_startup_message_is_printed_before_the_slow_imports() -> None:
         "fleetrecover",
         "fleetrecover.cli",
         "fleetrecover.cli.entry",
+        "fleetrecover.language",
+        "fleetrecover.language.message",
     }
     assert not {"typer", "rich", "dataclasses"} & set(modules)

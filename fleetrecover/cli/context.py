@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 import sys
 from collections.abc import Callable, Iterator, Sequence
@@ -248,9 +249,15 @@ def open_fleet_transport(fleet: Fleet, credentials: Credentials, host_names: Seq
     return TracedTransport(transport, settings.trace, fleet)
 
 
+def is_stdout_utf8() -> bool:
+    """Return whether stdout can encode every character. A stream in memory has no encoding, and can."""
+    return codecs.lookup(sys.stdout.encoding or "utf-8").name == "utf-8"
+
+
 def print_json(document: dict[str, Any]) -> None:
     """Print the command's single JSON document."""
-    sys.stdout.write(dump_safe_json(document, indent=2) + "\n")
+    # A JSON reader expects UTF-8, and ASCII is valid as that in every locale.
+    sys.stdout.write(dump_safe_json(document, indent=2, ensure_ascii=not is_stdout_utf8()) + "\n")
 
 
 def build_recover_environment(

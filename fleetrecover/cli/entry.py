@@ -7,7 +7,7 @@ import gc
 import os
 import sys
 
-from fleetrecover import language_of_locale
+from fleetrecover.language import detect_language
 
 GARBAGE = 500_000
 """The garbage collector's first threshold. Most objects come from imports and never die, so scanning them wastes time."""
@@ -41,8 +41,7 @@ def print_startup_line(words: list[str]) -> bool:
         or not os.isatty(2)
     ):
         return False
-    requested = words[words.index("--lang") + 1 :][:1] if "--lang" in words else [language_of_locale(os.environ)]
-    os.write(2, GREETINGS[requested == ["zh"]].encode())
+    os.write(2, GREETINGS[detect_language(words, os.environ) == "zh"].encode())
     return True
 
 

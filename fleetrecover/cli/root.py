@@ -6,6 +6,7 @@ Slow imports (Fabric, Paramiko, Rich's tables) are left to the command that need
 from __future__ import annotations
 
 import errno
+import io
 import os
 import sys
 from collections.abc import Sequence
@@ -15,8 +16,8 @@ from typing import Annotated, Any
 
 import typer
 
-from fleetrecover import __version__, escape_unencodable
-from fleetrecover.cli.context import enable_parse_error_tracebacks, print_json, settings
+from fleetrecover import __version__
+from fleetrecover.cli.context import enable_parse_error_tracebacks, is_stdout_utf8, print_json, settings
 from fleetrecover.cli.group import CommandGroup, build_lazy_command_group
 from fleetrecover.cli.interrupt import Interruption, handle_ctrl_c
 from fleetrecover.cli.subcommands import check, drill, history, hosts, init, manual, recovery, runs, support, tools
@@ -185,7 +186,8 @@ def build_click_group() -> Any:
 def run_command_line(argv: Sequence[str]) -> int:
     """Run one command line, and return the exit code."""
     install_signal_handlers()
-    escape_unencodable()
+    if isinstance(sys.stdout, io.TextIOWrapper) and not is_stdout_utf8():
+        sys.stdout.reconfigure(errors="backslashreplace")
     words = hoist_global_options(argv)
     set_language(detect_language(words, os.environ))
     if current_translator() is not None:

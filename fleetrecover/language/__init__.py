@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from fleetrecover import language_of_locale
 from fleetrecover.language.message import (
     N_,
     NN_,
@@ -45,6 +44,8 @@ __all__ = [
 ]
 
 LANGUAGES = ("en", "zh")
+_LOCALE_VARIABLES = ("LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG")
+"""In gettext's order. The first one that is set selects the language."""
 
 
 class _Current:
@@ -56,13 +57,16 @@ def detect_language(argv: Sequence[str], environment: Mapping[str, str]) -> str:
 
     >>> detect_language(["--lang", "zh", "diagnose"], {}), detect_language(["--lang=en"], {"LANG": "zh_CN"})
     ('zh', 'en')
+    >>> detect_language([], {"LANG": "zh_CN.UTF-8"}), detect_language([], {"LANG": "zh_CN.UTF-8", "LC_ALL": "C"})
+    ('zh', 'en')
     """
     for word, after in zip(argv, [*argv[1:], ""], strict=False):
         if word == "--":
             break
         if word == "--lang" or word.startswith("--lang="):
             return after if word == "--lang" else word.partition("=")[2]
-    return language_of_locale(environment)
+    locale = next((environment[name] for name in _LOCALE_VARIABLES if environment.get(name)), "")
+    return "zh" if locale.startswith("zh") else "en"
 
 
 def set_language(language: str) -> None:

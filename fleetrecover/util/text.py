@@ -45,13 +45,13 @@ def name_invisible_char(text: str) -> str:
     return f"U+{ord(found):04X} {unicodedata.name(found, '')}".rstrip() if found else ""
 
 
-def dump_safe_json(document: Any, *, indent: int | None = None) -> str:
+def dump_safe_json(document: Any, *, indent: int | None = None, ensure_ascii: bool = False) -> str:
     r"""Return `document` as JSON that is safe to print and encode, and that parses back to the same value.
 
     >>> dump_safe_json({"name": "\x9b2J\u202e"})
     '{"name": "\\u009b2J\\u202e"}'
     """
-    text = json.dumps(document, indent=indent, ensure_ascii=False, default=str)
+    text = json.dumps(document, indent=indent, ensure_ascii=ensure_ascii, default=str)
     return _IN_JSON.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
 
 

@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -133,16 +134,20 @@ def test_a_directory_that_may_not_be_entered(run, monkeypatch, command):
 
 
 @pytest.mark.long
-def test_input_files_work_in_an_ascii_locale(tmp_path):
-    (tmp_path / "c.yml").write_text("cluster_name: 生产\n" + RKE, encoding="utf-8")
-    (tmp_path / "hosts.toml").write_text('cluster = "生产😀"', encoding="utf-8")
+@pytest.mark.parametrize("encoding", ["ascii", "latin-1", "gbk"])
+def test_json_and_toml_stay_valid_in_a_locale_that_is_not_utf_8(tmp_path, encoding):
+    (tmp_path / "c.yml").write_text("cluster_name: é生产\n" + RKE, encoding="utf-8")
+    (tmp_path / "hosts.toml").write_text('cluster = "é生产😀"', encoding="utf-8")
     environment = {"PATH": os.defpath, "LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
+    environment["PYTHONIOENCODING"] = encoding
 
     def program(*words):
         argv = [sys.executable, "-m", "fleetrecover", *words]
-        return subprocess.run(argv, env=environment, cwd=tmp_path, capture_output=True, text=True, check=False)
+        return subprocess.run(argv, env=environment, cwd=tmp_path, capture_output=True, check=False)
 
-    assert program("init", "--from", "c.yml", "-o", "-").returncode == 0
+    drafted = program("init", "--from", "c.yml", "-o", "-")
+    assert "é生产" in drafted.stdout.decode()
+    assert tomllib.loads(drafted.stdout.decode())["hosts"]
     refused = program("hosts", "--json")
     assert refused.returncode == 3
-    assert "生产😀" in str(json.loads(refused.stdout))
+    assert "é生产😀" in str(json.loads(refused.stdout.decode()))

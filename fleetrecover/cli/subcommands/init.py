@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -92,7 +91,7 @@ def init(
         rows = [{"name": row.name, "address": row.address, "etcd_address": row.etcd_address} for row in draft.rows]
         print_json({"schema": 1, "cluster": draft.cluster, "hosts": rows, "file": None if to_stdout else str(output)})
     if to_stdout and not settings.json:
-        sys.stdout.write(text)
+        typer.echo(text.encode(), nl=False)  # TOML is UTF-8 in every locale
     elif not to_stdout:
         write_private(output, text)
     if to_stdout:
