@@ -156,7 +156,6 @@ def disarm_alarm(driver: Driver, step: s.DisarmAlarm) -> str:
 
 
 def disarm_all_alarms(driver: Driver, step: s.Step, ctl: Etcdctl) -> None:
-    """Disarm every alarm through `ctl`."""
 
     def has_no_alarms() -> bool:
         return driver.try_run_probe(step.node, ctl.list_alarms()) == ()

@@ -41,7 +41,6 @@ class LostHosts:
     _last_probed: dict[str, float] = field(default_factory=dict)
 
     def mark_responding(self, host: str) -> None:
-        """Note that the host responds."""
         self._lost_since.pop(host, None)
         self._last_probed.pop(host, None)
 

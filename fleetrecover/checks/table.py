@@ -122,7 +122,6 @@ class CheckReport:
 
 
 def run_all_checks(observed: Observed, without: Without | None = None) -> CheckReport:
-    """Run every check."""
     nodes, checked = observed.survey.nodes, []
     for check in (*ALL, *([kubernetes.CHECK] if kubernetes.has_api_server(observed.conclusion) else [])):
         unseen = tuple(node.name for node in nodes if _is_uncheckable(node, check))

@@ -41,7 +41,6 @@ class Without:
 
     @property
     def answer_text(self) -> str:
-        """The answer in words."""
         if not self.allowed:
             return _(
                 "{host} must not be taken down now: {reasons}.", host=self.host, reasons=join_text("; ", self.reasons)

@@ -79,17 +79,14 @@ class History:
 
     @property
     def host_names(self) -> str:
-        """The host names, for a message."""
         return ", ".join(node.name for node in self.nodes)
 
     @property
     def cluster_id(self) -> int | None:
-        """Their cluster id."""
         return next((found for node in self.nodes if (found := Replica.from_node(node).cluster_id) is not None), None)
 
     @property
     def has_quorum(self) -> bool:
-        """Whether one of them has a quorum."""
         return any(node.is_healthy for node in self.nodes)
 
     @property
@@ -101,7 +98,6 @@ class History:
 
     @property
     def highest_revision_node(self) -> NodeFacts:
-        """The node with the highest revision."""
         return max(self.nodes, key=lambda node: Replica.from_node(node).revision or 0)
 
     @property

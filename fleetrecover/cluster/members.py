@@ -52,12 +52,10 @@ class ClusterMember:
 
     @property
     def label_with_noun(self) -> str:
-        """The label, starting with the word "member"."""
         return _("member {member}", member=self.host or self.name) if self.host or self.name else self.id_label
 
     @property
     def id_label(self) -> str:
-        """The unambiguous label, by id."""
         return _("member {id:x}", id=self.id)
 
     def is_named_in(self, names: frozenset[str]) -> bool:

@@ -93,7 +93,6 @@ class Replica:
 
     @classmethod
     def from_backup(cls, data: KeptData) -> Replica:
-        """Return the replica in a run's backup."""
         return cls(data.cluster_id, commit=data.commit, last=data.index, revision=data.revision)
 
     @classmethod

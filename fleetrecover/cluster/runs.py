@@ -211,7 +211,6 @@ def is_left_by_idle_restore(survey: Survey, container: Container) -> bool:
 
 
 def run_paths(node: NodeFacts, run: str) -> RunPaths:
-    """Return the paths of a run's files on the node."""
     return RunPaths.from_data_dir(node.data, run)
 
 

@@ -97,7 +97,6 @@ def instance_names_of(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
 
 
 def units_starting_etcd(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supervisor, str]]:
-    """Return the units that start the node's etcd, by unit name, each with the name of its container."""
     found: dict[str, tuple[Supervisor, str]] = {}
     for supervisor in node.starters:
         about = next(

@@ -401,7 +401,6 @@ def remove_container(cli: str, name: str, run_label: str, run: str, *, grace: in
 
 
 def restart_container(cli: str, name: str) -> Action:
-    """Restart a container gracefully, unchanged."""
     how = f"restart -t {limits.STOP_GRACE}"
     action = _build_container_action(
         "restart", [UNSEEN, _format_start_command(quote(cli), quote(name), how)], timeout=limits.CONTAINER
@@ -475,7 +474,6 @@ def start_container(cli: str, name: str) -> Action:
 
 
 def set_restart_policy(cli: str, name: str, restart_policy: str) -> Action:
-    """Give a container its restart policy."""
     cli = quote(cli)
     return Action.from_lines(
         "restart-policy", [f"{cli} update --restart={quote(restart_policy)} {quote(name)} >/dev/null"]

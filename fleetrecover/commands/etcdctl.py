@@ -180,7 +180,6 @@ class Etcdctl:
 
     @property
     def environment(self) -> list[tuple[str, str]]:
-        """The ETCDCTL_* variables."""
         files = self.tls or ("", "", "")
         return [
             ("ETCDCTL_API", "3"),
@@ -191,14 +190,12 @@ class Etcdctl:
     def build_exec_argv(
         self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True
     ) -> tuple[str, ...]:
-        """Return the whole argv."""
         # The login is inherited by name. An ETCDCTL_PASSWORD of the container's own would override its password.
         login = [("ETCDCTL_USER", None), ("ETCDCTL_PASSWORD", "")] if self.logs_in else []
         run = partial(self.via.exec, stdin=True) if self.stdin else self.via.exec  # earlier executors lack `stdin`
         return run(self.container, [*self.environment, *login], self._build_etcdctl_argv(words, timeout, json=json))
 
     def _build_etcdctl_argv(self, words: Sequence[str], timeout: float, *, json: bool) -> tuple[str, ...]:
-        """Return etcdctl's argv with its timeouts."""
         output = ("-w", "json") if json else ()
         dial = limits.ETCD_LOGIN if self.logs_in else min(limits.DIAL, timeout)  # etcdctl logs in as part of dialling
         stretch = getattr(self.via, "stretch", 1)  # earlier executors have none
@@ -372,7 +369,6 @@ class Etcdctl:
         )
 
     def remove_member(self, member_id: int) -> Action:
-        """Remove a member."""
         return Action(
             self.build_change_command("member-remove", ["member", "remove", hex_id(member_id)], json=False),
             undo=_("add it again, as a new member"),
@@ -387,7 +383,6 @@ class Etcdctl:
         )
 
     def disarm_alarms(self) -> Action:
-        """Disarm every alarm."""
         return Action(
             self.build_change_command("alarm-disarm", ["alarm", "disarm"], json=False),
             undo=_("etcd raises it again by itself"),

@@ -49,7 +49,6 @@ class LoginShell:
 
     @property
     def uses_sudo(self) -> bool:
-        """Whether the shell runs under sudo."""
         return self.by == SUDO.by
 
     @property

@@ -139,7 +139,6 @@ def find_programs_in_script(script: str) -> tuple[Program, ...]:
 
 
 def filter_required_programs(names: tuple[str, ...]) -> tuple[str, ...]:
-    """Return those of the programs that are required."""
     return tuple(name for name in names if name in _CHECKED and _CHECKED[name].need is Need.REQUIRED)
 
 

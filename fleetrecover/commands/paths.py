@@ -51,7 +51,6 @@ class RunPaths:
 
     @classmethod
     def from_data_dir(cls, data: DataDir | None, run: str) -> RunPaths:
-        """Return the paths of `run` on the node with that data directory."""
         if data is None:
             return cls(DEFAULT_DATA + ".fleetrecover", run)
         return cls(data.backup_root, run, data.wal)
@@ -71,7 +70,6 @@ class RunPaths:
 
     @property
     def root(self) -> str:
-        """The run's directory."""
         return posixpath.join(self.backup_root, self.run)
 
     def path_of(self, name: str) -> str:
@@ -100,7 +98,6 @@ class RunPaths:
 
     @property
     def lock_token_file(self) -> str:
-        """The file with the token of the run that has the lock."""
         return posixpath.join(self.lock_dir, "token")
 
     @property
@@ -109,9 +106,7 @@ class RunPaths:
         return self.path_of("no-data")
 
     def backup_container_name(self, container: str) -> str:
-        """Return the name that this run gives to a backup container."""
         return f"{container}{KEPT_INFIX}{self.run}"
 
     def isolated_container_name(self, container: str) -> str:
-        """Return the name of this run's isolated container."""
         return f"{container}-quarantine-{self.run}"

@@ -88,7 +88,6 @@ class RestoredIdentity:
     token: str
 
     def restore_flags(self) -> tuple[str, ...]:
-        """Return the flags for `snapshot restore`."""
         listed = ",".join(f"{name}={url}" for name, urls in self.cluster for url in urls)
         return (
             f"--name={self.name}",
@@ -252,12 +251,10 @@ class RestoreState:
 
     @property
     def is_installed(self) -> bool:
-        """Whether the restored data is in place."""
         return "adopted" in self.parts
 
 
 def read_restore_progress(paths: RunPaths) -> Probe[RestoreState]:
-    """Read the progress of a restore on a node."""
     tests = "".join(
         f"[ ! -e {quote(paths.path_of(part))} ] || echo part={part}\n" for part in ("snapshot.db", "adopted")
     )
@@ -399,7 +396,6 @@ def stop_dependent_containers(cli: str, paths: RunPaths, names: Sequence[str]) -
 
 
 def start_dependent_containers(cli: str, names: Sequence[str]) -> Action:
-    """Start the named containers in order."""
     lines = [f"{quote(cli)} start {quote(name)} >/dev/null" for name in names]
     return action_with_default_umask(
         "start-neighbours",

@@ -59,7 +59,6 @@ def _scratch_database_path(paths: RunPaths) -> str:
 
 
 def copy_base_database(paths: RunPaths, source: str, size: int) -> Action:
-    """Copy the base from a path on the same host."""
     line = copy_preferring_reflink(quote(source), _scratch_database_path(paths))
     return Action.from_lines(
         "salvage-copy", [line], timeout=limits.disk_io_timeout(size, limits.RUN), undo=_UNDO, ends_alone=True

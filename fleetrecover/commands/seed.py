@@ -132,7 +132,6 @@ def download_random_sample() -> Probe[int]:
 
 
 def probe_gzip() -> Probe[bool]:
-    """Check whether the node has gzip."""
     return Probe(Command("has-gzip", "command -v gzip || :\n", timeout=limits.PEEK), lambda result: bool(result.stdout))
 
 
@@ -218,7 +217,6 @@ def _write_piece_file(root: str, piece: Piece, body: str) -> Iterator[str]:
 
 
 def remove_temporary_copy(paths: RunPaths, part: str) -> Action:
-    """Remove a temporary copy."""
     return Action.from_lines(
         "seed-remove",
         [f"rm -rf -- {quote(paths.path_of(part))}"],

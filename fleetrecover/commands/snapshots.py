@@ -212,7 +212,6 @@ def read_file_size(path: str) -> Probe[int]:
 
 
 def stream_file(path: str, size: int) -> Command:
-    """Stream a file to standard output."""
     shown = f"cat {quote(path)}"
     most = size + bounds.MIB  # a file that grows meanwhile is detected by its size
     script = f"stat -L -c 'sending %s' {quote(path)} >&2 2>/dev/null\n{shown}\n"

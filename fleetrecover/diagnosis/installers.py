@@ -198,7 +198,6 @@ REINSTALLED = _("For a reinstalled host, `recover` prints the steps of `kubeadm 
 
 
 def kubeadm_join_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """Report a host that has to join through kubeadm."""
     if needs_kubeadm_join(survey, node):
         yield _NOT_JOINED.build_finding(node.name, advice=kubeadm_join_advice(survey, node, survey))
 

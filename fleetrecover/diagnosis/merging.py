@@ -24,7 +24,6 @@ def prefix_with_host(host: str | None, text: str) -> str:
 
 
 def describe_finding(finding: Finding) -> str:
-    """Return a finding's message, with the name of its host."""
     return prefix_with_host(finding.node, finding.message)
 
 

@@ -37,7 +37,6 @@ class Verdict(StrEnum):
 
     @property
     def exit_code(self) -> int:
-        """The exit code of `diagnose`."""
         return {"healthy": 0, "degraded": 10, "quorum-lost": 11, "undetermined": 12}[self.value]
 
 
@@ -63,7 +62,6 @@ class Diagnosis:
 
     @property
     def voters(self) -> tuple[ClusterMember, ...]:
-        """The members that vote."""
         return tuple(voting_members(self.members))
 
     @property

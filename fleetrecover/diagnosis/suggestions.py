@@ -93,7 +93,6 @@ class Rerun:
 
     @property
     def is_restore(self) -> bool:
-        """Whether it is a `snapshot restore`."""
         return self.arguments[:2] == ("snapshot", "restore")
 
     @property
@@ -102,7 +101,6 @@ class Rerun:
         return self.arguments[2] if self.arguments[:2] == ("recover", "--survivor") else None
 
     def __str__(self) -> str:
-        """Return the command line."""
         return join(("fleetrecover", *self.all_arguments))
 
 
@@ -110,7 +108,6 @@ RECOVER = Rerun(("recover",))
 
 
 def recover_command_with_survivor(survivor: str) -> Rerun:
-    """Return `recover` with an explicit survivor."""
     return Rerun(("recover", "--survivor", survivor))
 
 

@@ -51,7 +51,6 @@ class Conclusion:
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict."""
         return self.diagnosis.verdict
 
     @property
@@ -324,7 +323,6 @@ PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}")
 
 
 def mark_diagnosis_blocked(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
-    """Return the diagnosis, blocked by the planner's refusal."""
     cause = PLAN_REFUSED.build_finding(None, problem=error.problem, advice=error.hint or "")
     findings = sort_by_severity([*diagnosis.findings, cause])
     return replace(diagnosis, remedy=Remedy.BLOCKED, findings=findings, cause=cause)

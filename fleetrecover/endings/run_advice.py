@@ -70,7 +70,6 @@ class FinalState:
 
 
 def describe_stopped_run(error: FleetRecoverError, final_state: FinalState, run: str) -> tuple[str, str]:
-    """Return the message and the advice for the error that has stopped a run."""
     message = join_paragraphs(
         [_("{sentence}.", sentence=error.message), error.guard, _describe_availability(final_state.survey)]
     )

@@ -55,9 +55,7 @@ class Started(Protocol):
         ...
 
     @property
-    def environment(self) -> Mapping[str, str]:
-        """The process's environment."""
-        ...
+    def environment(self) -> Mapping[str, str]: ...
 
     @property
     def directory(self) -> str:
@@ -95,7 +93,6 @@ class EtcdCommand:
 
     @property
     def argv(self) -> tuple[str, ...]:
-        """The complete argv."""
         return (*self.prefix, *(word for flag in self.flags for word in flag.words))
 
     def flag_value(self, name: str) -> str | None:

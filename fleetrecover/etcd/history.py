@@ -46,7 +46,6 @@ class KeyWrite(NamedTuple):
 
     @property
     def is_deletion(self) -> bool:
-        """Whether this write deleted the key."""
         return not self.version
 
     @property
@@ -211,12 +210,10 @@ class KeyHistory:
         return self._select_writes(f"version = 0 AND revision > ? {_NEWEST}", self.first)
 
     def read_row(self, write: KeyWrite) -> bytes:
-        """Return a write's row as etcd stores it."""
         self._rows.seek(write.offset)
         return self._rows.read(write.size)
 
     def read_value(self, write: KeyWrite) -> bytes:
-        """Return a write's value."""
         return next((each.data for each in protobuf.iter_fields(self.read_row(write)) if each.number == 5), b"")
 
     def has_exactly_keys(self, keys: Iterable[tuple[bytes, int]], at: int) -> bool:

@@ -85,7 +85,6 @@ class Entries:
 
     @property
     def last(self) -> int:
-        """The index of the last entry."""
         return self.first + len(self.digests) - 1
 
     def __len__(self) -> int:

@@ -91,7 +91,6 @@ class Configuration:
     over_limit: tuple[Member, ...] = field(default=(), compare=False)
 
     def member_by_id(self, member_id: int) -> Member | None:
-        """Return the member with this id, if there is one."""
         for member in self.members:
             if member.id == member_id:
                 return member
@@ -264,7 +263,6 @@ class Roster:
             self._index_peer_urls(member)
 
     def to_configuration(self) -> Configuration:
-        """Return the current configuration."""
         return Configuration(
             members=tuple(self.members[key] for key in sorted(self.members)),
             voters=frozenset(self.voters),

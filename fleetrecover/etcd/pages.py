@@ -228,7 +228,6 @@ class PageTree:
         return flags, count, overflow
 
     def child_page_ids(self, page: Page) -> list[int]:
-        """The page ids below a branch page."""
         self._check_element_count(page)
         return [_ELEMENT.unpack_from(page.data, 16 + 16 * position)[2] for position in range(page.count)]
 
@@ -246,7 +245,6 @@ class PageTree:
         return flags, page.data[start:middle], page.data[middle:end]
 
     def iter_leaf_elements(self, page: Page) -> Iterator[tuple[int, bytes, bytes]]:
-        """All elements of a leaf page."""
         self._check_element_count(page)
         for position in range(page.count):
             yield self.parse_leaf_element(page, position)
@@ -258,7 +256,6 @@ class PageTree:
             raise self.format_error(_("a branch page without children"), page.offset)
 
     def parse_bucket(self, value: bytes) -> Bucket:
-        """A bucket from its value in the parent."""
         if len(value) < BUCKET_HEADER.size:
             raise self.format_error(_("a bucket's header is cut off"), 0)
         root, __ = BUCKET_HEADER.unpack_from(value)

@@ -190,10 +190,8 @@ def decode_utf8(data: bytes, *, source: str = "", offset: int | None = None) -> 
 
 
 def encode_number_field(which: int, value: int) -> bytes:
-    """Encode a numeric field."""
     return encode_varint(which << 3 | VARINT) + encode_varint(value)
 
 
 def encode_bytes_field(which: int, data: bytes) -> bytes:
-    """Encode a length-delimited field."""
     return encode_varint(which << 3 | BYTES) + encode_varint(len(data)) + data

@@ -626,7 +626,6 @@ class _Reader:
     # -- the end
 
     def build_log(self, snaps: Sequence[tuple[str, bytes]], partial: bool, by_record: bool = False) -> Log:
-        """Assemble the Log from the records."""
         name = self.names[0]
         if self.metadata is None:
             raise FormatError(_("there is no metadata record"), source=name, offset=0)

@@ -158,7 +158,6 @@ class LeftOut:
         return self._transport_hiding_hosts(self._unfinished)
 
     def mark_run_finished_on_hosts(self, survey: Survey) -> None:
-        """Mark the run as finished on the hosts that are left out."""
         stages, self._closing = self._closing, []
         for stage in filter(None, (each.without_nodes(self._unfinished) for each in stages)):
             self.driver_for(survey).run_stage(stage)

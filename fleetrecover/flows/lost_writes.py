@@ -212,7 +212,6 @@ def _try_read_lost_writes(survey: Survey, transport: Transport, source: _Source)
 
 
 def _read_history_and_lost_writes(reader: HistoryReader, source: _Source) -> tuple[KeyHistory, LostWrites]:
-    """Return the source's history and its lost writes."""
     survey, transport = reader.survey, reader.transport
     member = RunningMember(survey, transport, survey.healthy_nodes[0])
     with scratch_directory() as directory:

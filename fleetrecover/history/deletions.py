@@ -84,7 +84,6 @@ class Scope:
     since: int = 0
 
     def matches_key(self, key: bytes) -> bool:
-        """Return whether a key passes the filters."""
         return key.startswith(self.prefix) and (not self.namespaces or objects.namespace_of(key) in self.namespaces)
 
     def to_undelete_options(self, keys: Collection[bytes]) -> tuple[str, ...]:

@@ -33,7 +33,6 @@ def is_managed_by_helm(value: bytes) -> bool:
 
 
 def is_release_record(key: bytes) -> bool:
-    """Return whether a key is a release record."""
     return _RECORD.fullmatch(key) is not None
 
 

@@ -49,7 +49,6 @@ class Removal:
 
     @property
     def key(self) -> bytes:
-        """The key."""
         return self.last.key
 
     @property

@@ -24,7 +24,6 @@ _Values = Callable[[Iterable[bytes]], Mapping[bytes, bytes]]
 
 
 def format_kubectl_command(verb: str, name: ObjectName, *more: str) -> str:
-    """Return a kubectl command for one object."""
     namespace = ("-n", name.namespace) if name.namespace else ()
     return join(("kubectl", verb, *namespace, name.kind, name.name, *more))
 
@@ -72,7 +71,6 @@ def volumes_erased_by_deletion(key: bytes, keys_under: _KeysUnder, values: _Valu
 
 
 def volume_names(keys: Iterable[bytes]) -> list[str]:
-    """Return the sorted names of the volumes at these keys."""
     return sorted(key.removeprefix(VOLUMES).decode(errors="replace") for key in keys)
 
 

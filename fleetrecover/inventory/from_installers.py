@@ -202,7 +202,6 @@ def _parse_kubekey_inventory(spec: _Table) -> _Cluster:
 
 
 def _hosts_in_group(groups: _Table, name: str) -> list[str]:
-    """Return the hosts of a group and of the groups below it."""
     below = [name]
     for group in below:
         below += [child for child in groups.subtable(group).string_list("groups") if child not in below]

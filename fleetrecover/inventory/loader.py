@@ -334,7 +334,6 @@ class _Table:
         return host, int(port) if port is not None else None
 
     def build_dataclass(self, kind: type) -> Any:
-        """Make the dataclass `kind` from the table."""
         self.refuse_unknown_keys(_dataclass_field_names(kind))
         hints = typing.get_type_hints(kind)
         values = {}

@@ -81,12 +81,10 @@ def _find_protobuf_fields(data: bytes, *path: int) -> Iterator[bytes]:
 
 
 def protobuf_field_text(message: bytes, number: int) -> str:
-    """Return the first field with a number, as text."""
     return next(_find_protobuf_fields(message, number), b"").decode("utf-8", "replace")
 
 
 def object_fields_at(value: bytes, *path: int) -> list[bytes]:
-    """Return the fields at a path in a built-in object."""
     if value.startswith(MAGIC):
         with suppress(FormatError):
             return list(_find_protobuf_fields(value[len(MAGIC) :], _RAW, *path))

@@ -139,7 +139,6 @@ def make_torn_write_fault(tear: Callable[[Path], None]) -> Callable[[Lab, str], 
 
 
 def ca_certificate_path(lab: Lab, name: str) -> str:
-    """Return the path of the CA certificate of the host's etcd."""
     return AUTHORITY[next(spec.runtime for spec in lab.state.hosts if spec.name == name)]
 
 
@@ -151,7 +150,6 @@ def delete_ca_certificate(lab: Lab, name: str) -> None:
 
 
 def restore_ca_certificate(lab: Lab, name: str) -> None:
-    """Restore the CA certificate."""
     lab.host(name)
     lab.write(name, ca_certificate_path(lab, name), Path(lab.directory, "pki", "kube-ca.pem").read_bytes(), "600")
 

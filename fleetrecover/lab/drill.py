@@ -56,7 +56,6 @@ class DrillResult:
 
     @property
     def rows(self) -> tuple[tuple[str, str], ...]:
-        """The rows of the result table."""
         verification = self.report.verification
         same = (
             next((check.detail for check in verification.checks if check.name == "same content"), "")

@@ -40,7 +40,6 @@ class LabHost:
 
     @property
     def is_running(self) -> bool:
-        """Whether it is powered on."""
         return self.pid is not None
 
     @property
@@ -56,7 +55,6 @@ class LabHost:
 
 
 def probe_lab_host(state: LabState, spec: HostSpec) -> LabHost:
-    """The host as it is now."""
     directory = state.host_directory(spec)
     return LabHost(spec.name, spec.hostname, spec.address, directory, read_init_pid(directory))
 
@@ -332,7 +330,6 @@ def wait_for_services(state: LabState, spec: HostSpec) -> None:
 
 
 def answers_with_ssh_banner(address: str) -> bool:
-    """Whether an SSH server sends its banner."""
     try:
         with socket.create_connection((address, 22), timeout=2) as connection:
             return connection.recv(4) == b"SSH-"

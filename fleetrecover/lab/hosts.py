@@ -43,17 +43,14 @@ class Hosts:
 
     @property
     def directory(self) -> Path:
-        """The lab's own directory."""
         return self._state.path
 
     @property
     def inventory(self) -> Path:
-        """hosts.toml, with absolute paths in it."""
         return self._state.path / "hosts.toml"
 
     @property
     def version(self) -> str:
-        """etcd's version."""
         return self._state.etcd
 
     @property
@@ -67,7 +64,6 @@ class Hosts:
         return tuple(host.probe_lab_host(self._state, spec) for spec in self._state.hosts)
 
     def host(self, name: str) -> LabHost:
-        """One host as it is at this moment."""
         return host.probe_lab_host(self._state, self._find_host_spec(name))
 
     # --- access without SSH ---

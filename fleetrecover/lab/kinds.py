@@ -112,7 +112,6 @@ class Docker:
             return False
 
     def log(self, directory: Path) -> Path:
-        """Return dockerd's log file."""
         return directory / "disk/var/log/dockerd.log"
 
     def revive(self, lab: HostAccess, spec: HostSpec) -> None:
@@ -160,7 +159,6 @@ class Docker:
         lab.shell(spec.name, f'ids=$({listed}); [ -z "$ids" ] || docker rm --force --volumes $ids')
 
     def state(self, lab: HostAccess, name: str) -> str:
-        """Return the container's state as Docker reports it."""
         asked = lab.exec(name, ["docker", "inspect", "--format={{.State.Status}}", "etcd"])
         return asked.stdout.decode().strip() if asked.returncode == 0 else _("no container")
 

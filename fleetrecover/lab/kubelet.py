@@ -52,7 +52,6 @@ class Pod:
 
 
 def run_ctr(*words: str, check: bool = True) -> str:
-    """Run `ctr`."""
     done = subprocess.run(["ctr", "--namespace", "k8s.io", *words], capture_output=True, text=True, check=False)
     if check and done.returncode != 0:
         raise RuntimeError(f"ctr {' '.join(words)}: {done.stderr.strip()}")
@@ -79,7 +78,6 @@ def read_pod_manifests(directory: Path) -> dict[str, dict[str, Any]]:
 
 
 def start_pod_container(pod: Pod, container: dict[str, Any]) -> str:
-    """Create and start a container, and return its id."""
     spec, (namespace, name) = pod.manifest["spec"], pod.names
     container_id = secrets.token_hex(32)
     volumes = {volume["name"]: volume.get("hostPath", {}) for volume in spec.get("volumes", ())}
@@ -112,7 +110,6 @@ def stop_and_remove_container(container_id: str) -> None:
 
 
 def delete_exited_container(container_id: str) -> None:
-    """Remove an exited container."""
     run_ctr("tasks", "delete", container_id, check=False)
     run_ctr("containers", "delete", container_id, check=False)
 

@@ -122,7 +122,6 @@ class LabState:
 
     @property
     def path(self) -> Path:
-        """The lab's own directory."""
         return Path(self.directory)
 
     @property
@@ -154,7 +153,6 @@ class LabState:
         return self.path / spec.name
 
     def dumps(self) -> str:
-        """The text of `lab.json`."""
         return json.dumps(asdict(self), indent=2) + "\n"
 
 

@@ -114,7 +114,6 @@ def _encode_key_as_pem(key: _Key) -> bytes:
 
 
 def generate_ssh_key() -> SshKey:
-    """A new ed25519 key."""
     key = ed25519.Ed25519PrivateKey.generate()
     private = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption()

@@ -33,7 +33,6 @@ pids_limit = 0
 
 
 def root_directory() -> Path:
-    """Return the directory of the Debian root filesystem."""
     return cache_directory() / f"debian-{SUITE}-podman-{apt.query_dpkg_architecture()}"
 
 
@@ -101,7 +100,6 @@ class Podman(SystemdHost):
         lab.shell(spec.name, "podman rm --all --force --time=0 --volumes")
 
     def state(self, lab: HostAccess, name: str) -> str:
-        """Return the container's state as Podman reports it."""
         asked = lab.exec(name, ["podman", "inspect", "--format={{.State.Status}}", "etcd"])
         return asked.stdout.decode().strip() if asked.returncode == 0 else _("no container")
 

@@ -140,7 +140,6 @@ SCENES = (
 
 
 def choose_random_scenario(seed: int) -> Scene:
-    """Return the scenario that a random seed selects."""
     return random.Random(seed).choice(SCENES)
 
 
@@ -181,7 +180,6 @@ class Score:
 
     @property
     def rows(self) -> tuple[tuple[str, str], ...]:
-        """The rows of the score table."""
         return (
             (_("injected fault"), self.told),
             (
@@ -236,11 +234,9 @@ class Watch:
         self._thread = threading.Thread(target=self._poll_until_stopped, daemon=True)
 
     def start(self) -> None:
-        """Start polling."""
         self._thread.start()
 
     def poll_health(self) -> None:
-        """Poll once."""
         asked = self._now()
         self._since = (self._since if self._since is not None else asked) if self._serve() else None
 

@@ -249,7 +249,6 @@ class Distribution(SystemdHost):
         return text
 
     def render_mock_script(self, lab: HostAccess, spec: HostSpec) -> str:
-        """Return the mock's script for that host."""
         state, member = lab.state, f"{kubespray.SSL}/member-{spec.hostname}"
         return self.fill_template(
             _SERVER.replace("@RUN@", _K3S if self.own == "k3s" else _RKE2),

@@ -30,12 +30,10 @@ class KubernetesProof:
 
     @property
     def ok(self) -> bool:
-        """Whether Kubernetes works."""
         return self.deployment_has_pods and self.lists_match_etcd and self.watcher_sees_new_object
 
     @property
     def rows(self) -> tuple[tuple[str, str], ...]:
-        """The rows for the drill's table."""
         found = {
             "new deployment gets pods": self.deployment_has_pods,
             "lists match etcd": self.lists_match_etcd,

@@ -153,7 +153,6 @@ def pad_text(text: str, width: int) -> str:
 
 
 def join_text(separator: str, parts: Iterable[str]) -> str:
-    """Join messages like `str.join`."""
     pieces = [piece for part in parts for piece in (separator, part)][1:] if separator else list(parts)
     return format_text("{}" * len(pieces), *pieces)
 
@@ -272,7 +271,6 @@ def parse_template(template: str) -> tuple[str | Placeholder, ...]:
 
 
 def field_names(template: str) -> list[str]:
-    """Return the names of a template's fields, in order."""
     return [part.name for part in parse_template(template) if isinstance(part, Placeholder)]
 
 

@@ -118,6 +118,5 @@ def _join_with_cjk_spacing(parts: Sequence[str]) -> str:
 
 @cache
 def load_chinese_translator() -> Translator:
-    """Return the translator for Chinese."""
     with files(__package__).joinpath("zh.mo").open("rb") as compiled:  # works in a zipapp too
         return Translator(GNUTranslations(compiled))

@@ -114,7 +114,6 @@ class PlanContext:
         return node.data.real if node.data else DEFAULT_DATA
 
     def run_paths(self, node: NodeFacts) -> RunPaths:
-        """Return this run's paths on the node."""
         return RunPaths.from_data_dir(node.data, self.run)
 
     def step_location(self, node: NodeFacts) -> tuple[str, RunPaths, str]:
@@ -122,7 +121,6 @@ class PlanContext:
         return node.name, self.run_paths(node), self.data_dir(node)
 
     def runtime(self, node: NodeFacts) -> Runtime:
-        """Return the runtime that runs etcd on the node."""
         return runtime_of(self.survey.fleet, node.host)
 
     def run_dir(self, node: NodeFacts) -> RunDir | None:
@@ -130,7 +128,6 @@ class PlanContext:
         return node.run_dir(self.run)
 
     def is_dead(self, node: NodeFacts) -> bool:
-        """Return whether the operator declared the host dead."""
         return node.name in self.options.dead
 
     def has_installed_data(self, node: NodeFacts) -> bool:

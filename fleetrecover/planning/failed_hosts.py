@@ -143,7 +143,6 @@ Voters = Sequence[str | None]
 
 
 def voter_hosts_of(members: Sequence[ClusterMember]) -> Voters:
-    """Return the hosts of these members' voters."""
     return [member.host for member in voting_members(members)]
 
 

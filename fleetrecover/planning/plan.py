@@ -113,5 +113,4 @@ class Plan:
         return not self.steps and self.closing is None
 
     def find_stage(self, name: str) -> Stage | None:
-        """Return the stage with that name, if the plan has one."""
         return next((part for part in self.stages if part.name == name), None)

@@ -29,7 +29,6 @@ SCHEMA = 1
 
 
 def survey_document(survey: Survey) -> dict[str, Any]:
-    """Return the document of `survey --json`."""
     return {
         "schema": SCHEMA,
         "cluster": survey.fleet.cluster,
@@ -39,7 +38,6 @@ def survey_document(survey: Survey) -> dict[str, Any]:
 
 
 def diagnosis_document(survey: Survey, diagnosis: Diagnosis) -> dict[str, Any]:
-    """Return the document of `diagnose --json`."""
     return {
         "schema": SCHEMA,
         "cluster": survey.fleet.cluster,
@@ -172,7 +170,6 @@ def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
 
 
 def container_document(container: Container | None) -> dict[str, Any] | None:
-    """Return a container as JSON."""
     if container is None:
         return None
     return {
@@ -192,7 +189,6 @@ def container_document(container: Container | None) -> dict[str, Any] | None:
 
 
 def survivor_choice_document(choice: Choice | None) -> dict[str, Any] | None:
-    """Return the choice of the survivor as JSON."""
     if choice is None:
         return None
     return {
@@ -214,7 +210,6 @@ def survivor_choice_document(choice: Choice | None) -> dict[str, Any] | None:
 
 
 def finding_document(finding: Finding) -> dict[str, Any]:
-    """Return a finding as JSON."""
     return {
         "severity": finding.severity.value,
         "node": finding.node,
@@ -273,7 +268,6 @@ def checks_document(verification: Verification) -> list[dict[str, Any]]:
 
 
 def report_document(report: RecoveryReport) -> dict[str, Any]:
-    """Return the document of `recover --json`."""
     verification = report.verification
     return {
         "schema": SCHEMA,
@@ -332,7 +326,6 @@ def losses_document(losses: Losses) -> dict[str, Any]:
 
 
 def step_result_document(outcome: StepResult) -> dict[str, Any]:
-    """Return a step's result as JSON."""
     return {
         "step": outcome.step,
         "node": outcome.node,

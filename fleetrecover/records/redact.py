@@ -60,7 +60,6 @@ def map_strings(value: Any, change: Callable[[str], str]) -> Any:
 
 
 def iter_strings(value: Any) -> Iterator[str]:
-    """Yield every string in a value."""
     found: list[str] = []
 
     def collect(text: str) -> str:

@@ -28,7 +28,6 @@ class StepResult:
 
     @property
     def ok(self) -> bool:
-        """Whether the step succeeded."""
         return self.error is None
 
 

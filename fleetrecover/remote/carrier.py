@@ -178,7 +178,6 @@ class Carrier(ABC):
         return None
 
     def _run_in_login_shell(self, host: Host, work: Callable[[LoginShell], _T]) -> _T:
-        """Do work in the host's shell."""
         if host.name in self._sudo_refusals:  # sudo reports each refusal, and PAM may count it towards a lockout
             raise self._sudo_refusals[host.name]
         try:

@@ -26,7 +26,6 @@ _SOURCES = _("set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD, or password_f
 
 
 def format_password_prompt(user: str | None) -> str:
-    """Return the prompt for an etcd user's password."""
     return _("Password of etcd user {user}: ", user=user)
 
 
@@ -95,7 +94,6 @@ class LoginTransport:
     def upload(
         self, host: Host, command: Command, source: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
-        """See Transport."""
         return self._check_and_redact_result(
             host, command, self._inner.upload(host, self._with_login(command), source, progress)
         )
@@ -103,7 +101,6 @@ class LoginTransport:
     def download(
         self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
-        """See Transport."""
         return self._check_and_redact_result(
             host, command, self._inner.download(host, self._with_login(command), sink, progress)
         )
@@ -116,12 +113,10 @@ class LoginTransport:
         write: Command,
         progress: Callable[[int], None] | None = None,
     ) -> tuple[Result, Result]:
-        """See Transport."""
         sent, taken = self._inner.relay(source, self._with_login(read), destination, self._with_login(write), progress)
         return self._check_and_redact_result(source, read, sent), self._check_and_redact_result(
             destination, write, taken
         )
 
     def close(self) -> None:
-        """See Transport."""
         self._inner.close()

@@ -404,7 +404,6 @@ def _first_known_hosts_file(target: Target) -> str:
 
 
 def unreadable_known_hosts_error(target: Target, error: OSError) -> HostKeyProblem:
-    """Return the error for an unreadable known_hosts file."""
     return HostKeyProblem(
         target.label,
         _(
@@ -582,7 +581,6 @@ def _has_passphrase(path: Path) -> bool:
 
 
 def unusable_key_error(target: Target, path: Path, why: str) -> LoginFailed:
-    """Return the error for an unusable private key."""
     if os.path.lexists(path):
         other_way = _(
             "Give a key's passphrase on a terminal or in ${variable}, or run `ssh-add {path}`",

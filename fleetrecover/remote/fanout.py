@@ -84,7 +84,6 @@ class Lookout(Generic[T]):
 
     @property
     def has_late_hosts(self) -> bool:
-        """Whether a host is still waited for."""
         return bool(self._late)
 
     def await_late_hosts(self) -> dict[str, T | RemoteError]:

@@ -53,7 +53,6 @@ class Policy:
         return retrying(work)
 
     def with_sleep(self, sleep: Sleep, clock: Callable[[], float] | None = None) -> Policy:
-        """Return the same policy with another sleep, and another clock."""
         return replace(self, sleep=sleep, clock=clock or self.clock)
 
     def with_scaled_timeouts(self, factor: float) -> Policy:

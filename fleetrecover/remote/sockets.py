@@ -34,7 +34,6 @@ class QuickSocket(socket.socket):
     """
 
     def set_tcp_options(self) -> None:
-        """Set the options of a connected socket."""
         self.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if hasattr(socket, "TCP_USER_TIMEOUT"):  # Linux only; elsewhere SSH's keepalives find a dead peer
             self.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(1000 * limits.DEAD_PEER))

@@ -88,7 +88,6 @@ def summarize_check_report(report: CheckReport) -> str:
 
 
 def check_document(report: CheckReport) -> dict[str, Any]:
-    """Return the document of `check --json`."""
     asked = report.without
     return {
         "schema": 1,
@@ -136,5 +135,4 @@ def print_cluster_table(out: Console, rows: Sequence[ClusterRow]) -> None:
 
 
 def clusters_document(rows: Sequence[ClusterRow]) -> dict[str, Any]:
-    """Return the document of `check --all --json`."""
     return {"schema": 1, "clusters": [asdict(row) for row in rows]}

@@ -270,7 +270,6 @@ def print_stages(
 
 
 def _print_commands(out: Console, steps: Sequence[Step], fleet: Fleet) -> None:
-    """Print each step with its commands."""
     for step in steps:
         title, explained = headline_and_explanation(step, fleet)
         print_wrapped(out, format_text("{}: {}", step.node, title), first="   ", then=" " * 7)
@@ -431,7 +430,6 @@ def _describe_recovery_result(report: RecoveryReport) -> str:
 
 
 def print_name_value_pairs(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> None:
-    """Print names and values, one pair per line."""
     width = max((len(name) for name, _ in rows), default=0)
     out.print(format_text("\n[bold]{}[/]", translate_and_escape(title)))
     for name, value in rows:
@@ -502,7 +500,6 @@ class ConsoleEvents:
             self._print_line(translate_and_escape(finished.format_line()))
 
     def note(self, message: str) -> None:
-        """Print a message."""
         self._print_marked_line("·", message)
 
     def _print_marked_line(self, sign: str, text: str, style: str = "") -> None:
@@ -514,7 +511,6 @@ class ConsoleEvents:
 
 
 def print_run_timeline(out: Console, story: Timeline) -> None:
-    """Print a past run, step by step."""
     outcome = translate_and_escape(format_outcome(story.outcome) + story.member_shortfall_text)
     out.print(
         _(

@@ -39,7 +39,6 @@ class Lines:
 
     @property
     def has_destination(self) -> bool:
-        """Whether there is any destination."""
         return bool(self._targets)
 
     def add_file(self, path: Path, *, option: str = "--log", private: bool = False) -> None:
@@ -87,7 +86,6 @@ class Lines:
             self._complain(each)
 
     def close(self) -> None:
-        """Close every destination."""
         with self._lock:
             for fd in self._targets:
                 os.close(fd)

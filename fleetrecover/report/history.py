@@ -354,7 +354,6 @@ def _revision_time_document(history: OpenHistory, revision: int) -> dict[str, An
 def versions_document(
     cluster: str, history: OpenHistory, versions: Mapping[bytes, Sequence[ObjectVersion]]
 ) -> dict[str, Any]:
-    """Return the document of `history --object --json`."""
     rows = []
     for key, found in versions.items():
         for each in found:
@@ -378,7 +377,6 @@ def history_document(
     scope: Scope = _EVERYTHING,
     overwrites: Sequence[Overwrite] | None = None,
 ) -> dict[str, Any]:
-    """Return the document of `history --json`."""
     moment = partial(_revision_time_document, history)
     listing = build_deletion_listing(history.keys, found, begun, scope)
     document: dict[str, Any] = {
@@ -552,7 +550,6 @@ def _replace_advice(plan: UndeletePlan) -> list[str]:
 
 
 def print_undelete_result(out: Console, report: UndeleteReport, *, verbose: bool) -> None:
-    """Print the result, and repeat the warnings."""
     if report.run and (report.created_count or report.replaced or not report.plan.is_partial):
         keys = pluralize(report.created_count + len(report.replaced), "key")
         print_wrapped(out, _("Brought back {keys} as of {moment}.", keys=keys, moment=report.moment), style="bold")
@@ -580,7 +577,6 @@ def print_undelete_result(out: Console, report: UndeleteReport, *, verbose: bool
 
 
 def undelete_document(cluster: str, report: UndeleteReport) -> dict[str, Any]:
-    """Return the document of `undelete --json`."""
     plan = report.plan
     return {
         "schema": SCHEMA,

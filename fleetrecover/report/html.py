@@ -56,7 +56,6 @@ GOOD = ("recovered", "healthy", "undone", "cleaned", "restored", "tried", _("ste
 
 
 def render_html(story: Timeline) -> str:
-    """Return the HTML document."""
     page = Element("html", lang="en")
     head = SubElement(page, "head")
     SubElement(head, "meta", charset="utf-8")

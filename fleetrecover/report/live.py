@@ -221,11 +221,9 @@ class Above:
         self._view = view
 
     def write(self, text: str) -> int:
-        """Write the text above the view."""
         return self._view.write(self.below, text)
 
     def writelines(self, lines: Sequence[str]) -> None:
-        """Write the lines above the view."""
         self.write("".join(lines))
 
     def __getattr__(self, name: str) -> Any:
@@ -286,7 +284,6 @@ class LiveView:
         self._open_line = False
 
     def write(self, stream: IO[str], text: str) -> int:
-        """Write text above the view."""
         if not text:
             return 0
         with self._lock:
@@ -297,7 +294,6 @@ class LiveView:
         return len(text)
 
     def draw(self) -> None:
-        """Draw the current state."""
         assert self._terminal is not None
         with self._lock:
             if not self.shown or self._open_line:

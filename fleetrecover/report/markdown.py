@@ -16,7 +16,6 @@ _MARKS = re.compile(r"([\\`*_{}\[\]<>#|~!])")
 
 
 def render_markdown(story: Timeline) -> str:
-    """Return the Markdown document."""
     return escape_control_chars("\n".join(_render_report_lines(story)) + "\n")
 
 

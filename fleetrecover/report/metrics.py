@@ -84,7 +84,6 @@ class Metrics:
         self._samples[f"fleetrecover_{name}"][_to_label_pairs(labels)] = value
 
     def render(self) -> str:
-        """Return the contents of the metrics file."""
         return "".join(f"{line}\n" for line in self._render_lines())
 
     def _render_lines(self) -> Iterator[str]:

@@ -121,7 +121,6 @@ def _has_eligible_wal(node: NodeFacts, diagnosis: Diagnosis) -> bool:
 
 
 def print_hosts(out: Console, survey: Survey) -> None:
-    """Print one row for each host."""
     print_table(
         out,
         _COLUMNS,

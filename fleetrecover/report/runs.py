@@ -55,7 +55,6 @@ def format_journal_time(at: str) -> str:
 
 
 def format_run_outcome(run: PastRun) -> str:
-    """Return a run's outcome for display."""
     if run.outcome is None:
         return _("unfinished")
     of = (

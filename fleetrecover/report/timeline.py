@@ -42,7 +42,6 @@ class StepRecord:
 
     @property
     def result_text(self) -> str:
-        """The step's result as text."""
         if not self.has_result:
             return _("no result: the run was interrupted here")
         return self.error or self.detail or _("done")
@@ -68,7 +67,6 @@ class Session:
 
     @property
     def outcome_text(self) -> str:
-        """The session's outcome as text."""
         if self.ended is None:
             return _("unfinished: the process was killed, or its machine went down")
         return self.outcome or "ended"

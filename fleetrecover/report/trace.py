@@ -50,7 +50,6 @@ class _ClientLog(logging.Handler):
 
 
 def trace_ssh_client(lines: Lines) -> None:
-    """Write the SSH client's log to the trace."""
     log = logging.getLogger(WIRE_LOG)
     log.setLevel(logging.DEBUG)
     log.handlers = [_ClientLog(lines)]
@@ -66,19 +65,16 @@ class TracedTransport:
         lines.write("inventory", cluster=fleet.cluster, hosts=hosts)
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
-        """See Transport."""
         with self._trace_request(host, commands) as results:
             results.extend(self._inner.batch(host, commands))
         return results
 
     def upload(self, host: Host, command: Command, source: IO[bytes], progress: _Progress = None) -> Result:
-        """See Transport."""
         with self._trace_request(host, [command]) as results:
             results.append(self._inner.upload(host, command, source, progress))
         return results[0]
 
     def download(self, host: Host, command: Command, sink: IO[bytes], progress: _Progress = None) -> Result:
-        """See Transport."""
         with self._trace_request(host, [command]) as results:
             results.append(self._inner.download(host, command, sink, progress))
         return results[0]
@@ -86,7 +82,6 @@ class TracedTransport:
     def relay(
         self, source: Host, read: Command, destination: Host, write: Command, progress: _Progress = None
     ) -> tuple[Result, Result]:
-        """See Transport."""
         with self._trace_request(source, [read]) as reads, self._trace_request(destination, [write]) as writes:
             sent, written = self._inner.relay(source, read, destination, write, progress)
             reads.append(sent)
@@ -94,7 +89,6 @@ class TracedTransport:
         return sent, written
 
     def close(self) -> None:
-        """See Transport."""
         self._inner.close()
 
     @contextmanager

@@ -207,18 +207,15 @@ class Waits:
             wait.record_bytes(done, self.clock())
 
     def get(self, key: int) -> Wait:
-        """Return an open wait."""
         return self._open[key]
 
     def copy_state(self) -> Picture:
-        """Return a copy of the current state."""
         with self._lock:
             now = tuple(map(self._copy_for_display, self._open.values()))
             return Picture(now, dict(self._last), self.plan, self._stage, dict(self._ended), frozenset(self._failed))
 
     @property
     def has_live_view(self) -> bool:
-        """Whether a live view is showing the open waits."""
         return self.view is not None and self.view.shown
 
     def end(self, key: int, how: str = "", *, failed: bool = False) -> None:
@@ -317,7 +314,6 @@ class PatientTransport:
         self._connect = connect
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
-        """See Transport."""
         if all(command.name in QUIET for command in commands):
             return self._inner.batch(host, commands)
         limit = sum(command.timeout for command in commands)
@@ -336,7 +332,6 @@ class PatientTransport:
     def upload(
         self, host: Host, command: Command, source: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
-        """See Transport."""
         what = _("the upload ({command}), at most {timeout:.0f} s", command=command.name, timeout=command.timeout)
         with self._register_wait(host, what, command.name, command.timeout) as wait:
             wait.whole = command.writes[1] if command.writes else 0
@@ -345,7 +340,6 @@ class PatientTransport:
     def download(
         self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
-        """See Transport."""
         what = _("the download ({command}), at most {timeout:.0f} s", command=command.name, timeout=command.timeout)
         with self._register_wait(host, what, command.name, command.timeout):
             return self._inner.download(host, command, sink, self._wrap_progress_callback(progress))
@@ -358,7 +352,6 @@ class PatientTransport:
         write: Command,
         progress: Callable[[int], None] | None = None,
     ) -> tuple[Result, Result]:
-        """See Transport."""
         what = _("data from {source}, for as long as the transfer progresses", source=source.name)
         with self._register_wait(
             destination, what, _("{write} from {source}", write=write.name, source=source.name), None
@@ -369,7 +362,6 @@ class PatientTransport:
                 return self._inner.relay(source, read, destination, write, progress)
 
     def close(self) -> None:
-        """See Transport."""
         self._inner.close()
 
     @contextmanager
@@ -444,6 +436,5 @@ class PatientTransport:
 
 
 def _summarize_command_names(commands: Sequence[Command]) -> str:
-    """Summarize the commands' names in a few words."""
     names = list(dict.fromkeys(command.name for command in commands))
     return ", ".join(names[:3]) + (_(" and {count} more", count=len(names) - 3) if len(names) > 3 else "")

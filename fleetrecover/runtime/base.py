@@ -38,7 +38,6 @@ class InstanceState:
 
     @property
     def is_running(self) -> bool:
-        """Whether its process runs."""
         return self.status == "running"
 
     @property
@@ -101,25 +100,17 @@ class ManualCommands(Protocol):
         """Describe what a host needs in order to run this version of etcd."""
         ...
 
-    def list(self) -> str:
-        """Return the command that lists the instances."""
-        ...
+    def list(self) -> str: ...
 
     def stop(self, name: str) -> str:
         """Return the command that stops an instance gracefully."""
         ...
 
-    def start(self, name: str) -> str:
-        """Return the command that starts an instance."""
-        ...
+    def start(self, name: str) -> str: ...
 
-    def rename(self, name: str, to: str) -> str:
-        """Return the command that renames an instance."""
-        ...
+    def rename(self, name: str, to: str) -> str: ...
 
-    def remove(self, name: str) -> str:
-        """Return the command that removes an instance."""
-        ...
+    def remove(self, name: str) -> str: ...
 
     def autostart(self, names: str) -> str:
         """Return the command that makes an instance start automatically."""
@@ -145,9 +136,7 @@ class ManualCommands(Protocol):
         """Return the command that runs etcdctl against a running instance."""
         ...
 
-    def get_image(self, image: str) -> str:
-        """Return the command that pulls an image."""
-        ...
+    def get_image(self, image: str) -> str: ...
 
     def definition(self) -> str:
         """Describe the input that `--like` takes, as a phrase that follows "give"."""
@@ -203,9 +192,7 @@ class Definitions(Protocol):
         """
         ...
 
-    def autostarting(self, definition: Definition, policy: str) -> Definition:
-        """Return the definition with this restart policy."""
-        ...
+    def autostarting(self, definition: Definition, policy: str) -> Definition: ...
 
     def on_host(self, definition: Definition, path: str) -> str | None:
         """Return the host path of a path that etcd sees; None if it is not on the host."""
@@ -243,9 +230,7 @@ class Definitions(Protocol):
         """Return the secrets in the definition, which must never be shown."""
         ...
 
-    def masked(self, definition: Definition) -> Definition:
-        """Return the definition with its secrets masked."""
-        ...
+    def masked(self, definition: Definition) -> Definition: ...
 
     def shown(self, definition: Definition) -> str:
         """Return the command that starts it, with secrets masked."""
@@ -259,9 +244,7 @@ class Definitions(Protocol):
         """Return a shell command that recreates it without starting it; None if the runtime cannot do that."""
         ...
 
-    def document(self, definition: Definition) -> Mapping[str, Any]:
-        """Return the definition as JSON."""
-        ...
+    def document(self, definition: Definition) -> Mapping[str, Any]: ...
 
 
 class Images(Protocol):
@@ -299,9 +282,7 @@ class Dependents(Protocol):
 class Restoring(Protocol):
     """Restores, tests, saves and schedules snapshots."""
 
-    def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """Return a probe for the image's restore tool and its capabilities."""
-        ...
+    def restore_tool(self, image: str) -> Probe[RestoreTool]: ...
 
     def restore_into(
         self,
@@ -326,15 +307,11 @@ class Restoring(Protocol):
         """Return the action that saves a snapshot when etcd's data is not on the node's own filesystem."""
         ...
 
-    def scheduler(self) -> Probe[str]:
-        """Return a probe for the scheduler that is available on the node."""
-        ...
+    def scheduler(self) -> Probe[str]: ...
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
-    ) -> str:
-        """Return the script that takes a scheduled snapshot."""
-        ...
+    ) -> str: ...
 
 
 class Instances(Protocol):
@@ -354,9 +331,7 @@ class Instances(Protocol):
         """Return the listed instances that are an etcd. Raises FormatError, RemoteError."""
         ...
 
-    def names(self, listed: Listed) -> tuple[str, ...]:
-        """Return the names of all listed instances."""
-        ...
+    def names(self, listed: Listed) -> tuple[str, ...]: ...
 
     def defined(self, name: str, read: Read) -> Defined | None:
         """Return the named instance, whatever it runs; None if there is none. Raises Unsupported, Refused, RemoteError."""
@@ -392,9 +367,7 @@ class Instances(Protocol):
         """Return a script that does the same as `exec` for a read-only query, in the fastest way available."""
         ...
 
-    def etcdctl(self, instance: Container) -> Etcdctl:
-        """Return the etcdctl client for an instance."""
-        ...
+    def etcdctl(self, instance: Container) -> Etcdctl: ...
 
     def ctl_of(self, definition: Definition, name: str) -> Etcdctl:
         """Return the etcdctl client for an instance that is started from this definition under this name."""
@@ -446,9 +419,7 @@ class Instances(Protocol):
         """Return the action that stops an instance gracefully and starts it again."""
         ...
 
-    def stop(self, name: str) -> Action:
-        """Return the action that stops an instance gracefully."""
-        ...
+    def stop(self, name: str) -> Action: ...
 
     def remove(self, name: str, run: str) -> Action:
         """Return the action that stops and removes an instance, if that run created it."""
@@ -493,9 +464,7 @@ class Runtime(Instances, Definitions, Images, Dependents, Restoring, Protocol):
         ...
 
     @property
-    def manual_commands(self) -> ManualCommands:
-        """The commands to suggest to the operator."""
-        ...
+    def manual_commands(self) -> ManualCommands: ...
 
     def cannot_fence(self, version: str) -> str:
         """Return why this version of the runtime cannot keep etcd from starting automatically; empty if it can."""

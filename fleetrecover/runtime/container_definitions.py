@@ -36,7 +36,6 @@ class ContainerDefinitions:
     cli: str
 
     def config(self, definition: Definition) -> EtcdConfig:
-        """Return the definition's etcd settings."""
         return EtcdConfig.from_spec(require_container_spec(definition))
 
     def isolated(
@@ -107,11 +106,9 @@ class ContainerDefinitions:
         return Action.from_lines("preserve", [":"])
 
     def autostarting(self, definition: Definition, policy: str) -> Definition:
-        """Return the definition with this restart policy."""
         return replace(require_container_spec(definition), restart=policy)
 
     def on_host(self, definition: Definition, path: str) -> str | None:
-        """Return the host path of a path in the container."""
         return container_to_host_path(require_container_spec(definition), path)
 
     def recorded(self, value: Any, source: str) -> tuple[Definition, str] | None:
@@ -129,7 +126,6 @@ class ContainerDefinitions:
         return parse_or_raise_format_error(source, parse_document)
 
     def files(self, definition: Definition) -> tuple[str, ...]:
-        """Return the host files and directories that the definition names."""
         return tuple(named.host for named in rewrite.list_required_host_paths(require_container_spec(definition)))
 
     def own_mount(self, definition: Definition, path: str) -> bool:
@@ -150,11 +146,9 @@ class ContainerDefinitions:
         rewrite.refuse_force_new_cluster(require_container_spec(definition))
 
     def secrets(self, definition: Definition) -> tuple[str, ...]:
-        """Return the secrets in the definition."""
         return list_spec_secrets(require_container_spec(definition))
 
     def masked(self, definition: Definition) -> Definition:
-        """Return the definition with its secrets masked."""
         return mask_spec_secrets(require_container_spec(definition))
 
     def shown(self, definition: Definition) -> str:
@@ -174,5 +168,4 @@ class ContainerDefinitions:
         return lacks + format_docker_run(spec, cli=self.cli, verb="create")
 
     def document(self, definition: Definition) -> Mapping[str, Any]:
-        """Return the definition as JSON."""
         return container_spec_to_json(require_container_spec(definition))

@@ -65,23 +65,18 @@ class ContainerManualCommands:
         return _("a container with an image of {version}", version=version)
 
     def list(self) -> str:
-        """Return the command that lists all containers."""
         return self._format_cli_command("ps", "-a")
 
     def stop(self, name: str) -> str:
-        """Return the command that stops a container gracefully."""
         return self._format_cli_command("stop", "-t", str(STOP_GRACE), name)
 
     def start(self, name: str) -> str:
-        """Return the command that starts a container."""
         return self._format_cli_command("start", name)
 
     def rename(self, name: str, to: str) -> str:
-        """Return the command that renames a container."""
         return self._format_cli_command("rename", name, to)
 
     def remove(self, name: str) -> str:
-        """Return the command that removes a container."""
         return self._format_cli_command("rm", name)
 
     def autostart(self, names: str) -> str:
@@ -93,7 +88,6 @@ class ContainerManualCommands:
         return self._format_cli_command("update", "--restart=no", name)
 
     def copy_out(self, name: str, path: str, to: str) -> str:
-        """Return the command that copies a directory out of a container."""
         return self._format_cli_command("cp", f"{name}:{path}", to)
 
     def when_mute(self, error_output: str, typed: Callable[[str], str]) -> str:
@@ -122,7 +116,6 @@ class ContainerManualCommands:
         return " ".join((self._format_cli_command("exec"), *given, quote(instance.name), "etcdctl", words))
 
     def get_image(self, image: str) -> str:
-        """Return the command that pulls an image."""
         return self._format_cli_command("pull", image)
 
     def definition(self) -> str:
@@ -147,7 +140,6 @@ class Containers(ContainerDefinitions):
 
     @property
     def manual_commands(self) -> ContainerManualCommands:
-        """The commands to suggest to the operator."""
         return ContainerManualCommands(self.cli)
 
     def cannot_fence(self, version: str) -> str:
@@ -157,7 +149,6 @@ class Containers(ContainerDefinitions):
     # --- probes ---
 
     def version(self) -> Probe[str]:
-        """Probe the runtime's version."""
         return containers.read_runtime_version(self.cli)
 
     def listing(self, name: str) -> Probe[Listed]:
@@ -171,11 +162,9 @@ class Containers(ContainerDefinitions):
         return rancher_container.drop_rancher_beside_member(found, listed.wanted, read)
 
     def names(self, listed: Listed) -> tuple[str, ...]:
-        """Return the names of all listed containers."""
         return tuple(str(each.get("Name", "")).lstrip("/") for each in listed.rows)
 
     def defined(self, name: str, read: Read) -> Defined | None:
-        """Return the named container's definition."""
         found = read(containers.inspect_container(self.cli, name))
         if found is None:
             return None
@@ -191,11 +180,9 @@ class Containers(ContainerDefinitions):
         return find_rke_helpers(listed.rows)
 
     def state(self, name: str) -> Probe[InstanceState | None]:
-        """Probe a container's current state."""
         return _map_probe_value(containers.inspect_container(self.cli, name), _parse_instance_state)
 
     def logs(self, name: str, lines: int) -> Probe[str]:
-        """Probe a container's last log lines."""
         return containers.read_container_logs(self.cli, name, lines)
 
     def has_image(self, reference: str) -> Probe[str | None]:
@@ -203,15 +190,12 @@ class Containers(ContainerDefinitions):
         return containers.read_image_id(self.cli, reference)
 
     def dependents(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-        """Probe the state of the named dependent containers."""
         return inspect_dependents(self.cli, names)
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """Probe the image's restore tool."""
         return detect_restore_tool(self.cli, image)
 
     def scheduler(self) -> Probe[str]:
-        """Probe the scheduler that is available on the node."""
         return detect_scheduler()
 
     # --- etcdctl ---
@@ -230,7 +214,6 @@ class Containers(ContainerDefinitions):
         )
 
     def etcdctl(self, instance: Container) -> Etcdctl:
-        """Return the etcdctl client for a container."""
         return Etcdctl(self, instance.id, instance.endpoint, instance.tls)
 
     # --- actions ---
@@ -273,7 +256,6 @@ class Containers(ContainerDefinitions):
         return containers.skip_if_container_exists(self.cli, name, self._build_create_action(twin, name, "create"))
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
-        """Start the node's own container with its original name and restart policy."""
         return containers.start_original_container(self.cli, identity, name, policy)
 
     def offer(self, identity: str, name: str, timeout: int) -> Action | None:
@@ -285,7 +267,6 @@ class Containers(ContainerDefinitions):
         return containers.restore_container(self.cli, identity, name, policy, start=start)
 
     def start(self, name: str) -> Action:
-        """Start a stopped container."""
         return containers.start_container(self.cli, name)
 
     def restart(self, name: str) -> Action:
@@ -305,7 +286,6 @@ class Containers(ContainerDefinitions):
         return containers.remove_backup_container(self.cli, identity, name)
 
     def remove_trials(self, backup_root: str) -> Action:
-        """Remove whatever trials have left."""
         return trial.remove_trials(self.cli, backup_root)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
@@ -313,7 +293,6 @@ class Containers(ContainerDefinitions):
         return containers.restore_container_name(self.cli, identity, was, name)
 
     def autostart(self, name: str, policy: str) -> Action:
-        """Set a container's restart policy."""
         return containers.set_restart_policy(self.cli, name, policy)
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
@@ -321,7 +300,6 @@ class Containers(ContainerDefinitions):
         return units.stop_unit(self.cli, paths, unit, name, targets, grace=self.grace)
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
-        """Unblock a unit."""
         return units.release_unit(self.cli, paths, unit, name, remakes=remakes)
 
     def save_image(self, reference: str) -> Command:
@@ -337,7 +315,6 @@ class Containers(ContainerDefinitions):
         return stop_dependent_containers(self.cli, paths, names)
 
     def start_dependents(self, names: Sequence[str]) -> Action:
-        """Start the dependent containers in the given order."""
         return start_dependent_containers(self.cli, names)
 
     def restore_into(
@@ -366,7 +343,6 @@ class Containers(ContainerDefinitions):
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
-        """Return the script that takes a scheduled snapshot."""
         return build_schedule_script(
             cli=self.cli, ctl=ctl, container=name, inside=inside, on_host=on_host, paths=paths, schedule=wanted
         )

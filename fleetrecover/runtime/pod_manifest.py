@@ -161,7 +161,6 @@ def _list_field(part: Mapping[str, Any], key: str) -> Sequence[Any]:
 
 
 def render_manifest(spec: ContainerSpec) -> str:
-    """Return the YAML manifest for a definition."""
     pod = json.loads(dict(spec.annotations)[REST])
     meta, inner = pod.setdefault("metadata", {}), pod["spec"]
     labels = {key: value for key, value in (meta.get("labels") or {}).items() if key not in (RUN_LABEL, ROLE_LABEL)}
@@ -184,7 +183,6 @@ def render_manifest(spec: ContainerSpec) -> str:
 
 
 def _set_host_path_volumes(pod_spec: dict[str, Any], binds: Sequence[str]) -> None:
-    """Replace the pod's volumes with these host paths."""
     parsed = [Bind.parse(text) for text in binds]
     pod_spec["volumes"] = [{"name": f"v{n}", "hostPath": {"path": bind.source}} for n, bind in enumerate(parsed)]
     pod_spec["containers"][0]["volumeMounts"] = [

@@ -54,7 +54,6 @@ UNSUPPORTED_ENGINE = N_("{node} runs etcd as a static pod of the kubelet, but th
 
 
 def runtime_name_of(fleet: Fleet, host: Host | None = None) -> str:
-    """Return the name of a host's runtime in the inventory."""
     return (host.runtime if host is not None else None) or fleet.etcd.runtime
 
 
@@ -101,7 +100,6 @@ def manual_commands_of(fleet: Fleet, node: NodeFacts) -> ManualCommands:
 
 
 def passwords_of_definition(definition: Definition) -> set[str]:
-    """Return the passwords that a definition is known to have."""
     return find_container_passwords(
         unit_to_container_spec(definition) if isinstance(definition, UnitSpec) else definition
     )

@@ -72,7 +72,6 @@ class ServiceManualCommands:
         return stop
 
     def start(self, name: str) -> str:
-        """Return the command that starts a service."""
         return join(("systemctl", "start", name))
 
     def rename(self, name: str, to: str) -> str:
@@ -84,15 +83,12 @@ class ServiceManualCommands:
         return join(("systemctl", "disable", "--now", name))
 
     def autostart(self, names: str) -> str:
-        """Return the command that enables a service."""
         return join(("systemctl", "enable", names))
 
     def no_autostart(self, name: str) -> str:
-        """Return the command that disables a service."""
         return join(("systemctl", "disable", name))
 
     def copy_out(self, name: str, path: str, to: str) -> str:
-        """Return the command that copies a directory."""
         return f"cp -a {quote(path)} {quote(to)}"
 
     def when_mute(self, error_output: str, typed: Callable[[str], str]) -> str:
@@ -112,7 +108,6 @@ class ServiceManualCommands:
         return join(("journalctl", "-u", name, "-n", "20"))
 
     def etcdctl(self, instance: Container, words: str) -> str:
-        """Return a command that runs the host's etcdctl."""
         home = posixpath.dirname(instance.image)
         beside = [f'PATH="$PATH":{quote(home)}'] if home not in ("", "/usr/bin", "/usr/local/bin") else []
         return " ".join(("env", *beside, *format_etcdctl_variables(instance.endpoint, instance.tls), "etcdctl", words))
@@ -150,7 +145,6 @@ class Systemd(ServiceDefinitions):
 
     @property
     def manual_commands(self) -> ServiceManualCommands:
-        """The commands to suggest to the operator."""
         return ServiceManualCommands()
 
     def cannot_fence(self, version: str) -> str:
@@ -167,7 +161,6 @@ class Systemd(ServiceDefinitions):
     # --- probes ---
 
     def version(self) -> Probe[str]:
-        """Probe systemd's version."""
         return services.read_systemd_version()
 
     def listing(self, name: str) -> Probe[Listed]:
@@ -196,11 +189,9 @@ class Systemd(ServiceDefinitions):
         )
 
     def names(self, listed: Listed) -> tuple[str, ...]:
-        """Return the names of all etcd services."""
         return tuple(row.get("name") for row in self._parse_etcd_rows(listed))
 
     def defined(self, name: str, read: Read) -> Defined | None:
-        """Return the named service's definition."""
         plain = name.removesuffix(".service")
         rows = self._parse_etcd_rows(read(self.listing(plain)))
         found = next((row for row in rows if plain in (row.get("name"), row.get("alias"))), None)
@@ -216,7 +207,6 @@ class Systemd(ServiceDefinitions):
         return ()
 
     def state(self, name: str) -> Probe[InstanceState | None]:
-        """Probe a service's current state."""
         probe = services.read_service_state(name)
 
         def parse(result: Result) -> InstanceState | None:
@@ -238,11 +228,9 @@ class Systemd(ServiceDefinitions):
         return services.read_dependent_services(names)
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """Probe the host's restore tool."""
         return detect_restore_tool(ON_HOST, image)
 
     def scheduler(self) -> Probe[str]:
-        """Probe the scheduler that is available on the node."""
         return detect_scheduler()
 
     # --- etcdctl ---
@@ -262,7 +250,6 @@ class Systemd(ServiceDefinitions):
         return join(self.exec(name, environment, words))
 
     def etcdctl(self, instance: Container) -> Etcdctl:
-        """Return the etcdctl client for a service."""
         return Etcdctl(self, instance.id, instance.endpoint, instance.tls)
 
     def ctl_of(self, definition: Definition, name: str) -> Etcdctl:
@@ -310,7 +297,6 @@ class Systemd(ServiceDefinitions):
         return services.restore_and_start_service(identity, name, start=start, block_autostart=policy in ("no", ""))
 
     def start(self, name: str) -> Action:
-        """Start a stopped service."""
         return services.control_service("start", name)
 
     def restart(self, name: str) -> Action:
@@ -318,7 +304,6 @@ class Systemd(ServiceDefinitions):
         return services.control_service("restart", name)
 
     def stop(self, name: str) -> Action:
-        """Stop a service gracefully."""
         return services.control_service("stop", name)
 
     def remove(self, name: str, run: str) -> Action:
@@ -330,7 +315,6 @@ class Systemd(ServiceDefinitions):
         return services.remove_backup_service(identity, name)
 
     def remove_trials(self, backup_root: str) -> Action:
-        """Remove whatever trials have left."""
         return services.remove_trials(backup_root)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
@@ -399,7 +383,6 @@ class Systemd(ServiceDefinitions):
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
-        """Return the script that takes a scheduled snapshot."""
         return build_schedule_script(
             cli=ON_HOST, ctl=ctl, container=name, inside=inside, on_host=on_host, paths=paths, schedule=wanted
         )

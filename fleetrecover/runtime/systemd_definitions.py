@@ -33,7 +33,6 @@ class ServiceDefinitions:
     """Implements `base.Definitions` for a `UnitSpec`."""
 
     def config(self, definition: Definition) -> EtcdConfig:
-        """Return the definition's etcd settings."""
         return EtcdConfig.from_spec(require_unit_spec(definition))
 
     def isolated(
@@ -88,7 +87,6 @@ class ServiceDefinitions:
         return rewrite.derive_unit_for_member(spec, old, new)
 
     def autostarting(self, definition: Definition, policy: str) -> Definition:
-        """Return the definition with this restart policy."""
         return replace(require_unit_spec(definition), policy="no" if policy in ("no", "") else "always")
 
     def on_host(self, definition: Definition, path: str) -> str | None:
@@ -115,7 +113,6 @@ class ServiceDefinitions:
         return parse_or_raise_format_error(source, parse_document)
 
     def files(self, definition: Definition) -> tuple[str, ...]:
-        """Return the files that the definition names."""
         return rewrite.list_required_unit_files(require_unit_spec(definition))
 
     def own_mount(self, definition: Definition, path: str) -> bool:
@@ -136,11 +133,9 @@ class ServiceDefinitions:
         refuse_force_new_cluster(unit_to_container_spec(require_unit_spec(definition)))
 
     def secrets(self, definition: Definition) -> tuple[str, ...]:
-        """Return the secrets in the definition."""
         return rewrite.list_unit_secrets(require_unit_spec(definition))
 
     def masked(self, definition: Definition) -> Definition:
-        """Return the definition with its secrets masked."""
         return rewrite.mask_unit_secrets(require_unit_spec(definition))
 
     def shown(self, definition: Definition) -> str:
@@ -159,6 +154,5 @@ class ServiceDefinitions:
         return systemd_facts.format_unit_install_command(require_unit_spec(definition), start=False)
 
     def document(self, definition: Definition) -> Mapping[str, Any]:
-        """Return the definition as JSON."""
         found: dict[str, Any] = json.loads(json.dumps(encode_json_value(require_unit_spec(definition))))
         return found

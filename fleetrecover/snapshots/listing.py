@@ -246,5 +246,4 @@ def _is_path_of_snapshot(path: str, file: SnapshotCopy, directory: str) -> bool:
 
 
 def hosts_by_name(hosts: Sequence[Host]) -> dict[str, Host]:
-    """Return the hosts by name."""
     return {host.name: host for host in hosts}

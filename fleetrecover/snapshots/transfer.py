@@ -142,7 +142,6 @@ def build_content(unpacked: archive.Unpacked, checksum: snapshot.Checksum, db: b
 
 
 def with_content(copy: SnapshotCopy, content: Content) -> SnapshotCopy:
-    """Return the file's row with its contents filled in."""
     return replace(
         copy,
         kind=content.kind,

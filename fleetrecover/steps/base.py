@@ -121,7 +121,6 @@ class Stage:
 
     @property
     def steps(self) -> tuple[Step, ...]:
-        """All steps, lane by lane."""
         return tuple(step for lane in self.lanes for step in lane)
 
     def without_nodes(self, failed: Collection[str]) -> Stage | None:

@@ -232,7 +232,6 @@ class StartOriginal(Step):
         return _with_api_server_fallback(explained, self.ends_api_servers_on)
 
     def start_action(self, rt: Runtime) -> Action:
-        """Return the action that starts the container."""
         return rt.start_own(self.container_id, self.name, self.restart_policy, self.data)
 
     def longest_wait(self) -> float:
@@ -377,7 +376,6 @@ class Reopen(Step):
     name: str
 
     def restart_action(self, rt: Runtime) -> Action:
-        """Return the action that restarts the container."""
         return rt.restart(self.name)
 
     def explain(self, rt: Runtime) -> Explained:

@@ -132,7 +132,6 @@ class TrialBoot(Step):
         return rt.restore_into(self.image, self.tool, self.paths, "trial", identity, size=self.size, bump=0, owner="")
 
     def boot_action(self, rt: Runtime) -> Action:
-        """Return the action that boots the scratch directory."""
         return rt.boot_proof(self.image, self.paths, self.container, self.environment)
 
     def explain(self, rt: Runtime) -> Explained:

@@ -39,7 +39,6 @@ def _run_dirs_newest_first(node: NodeFacts) -> list[RunDir]:
 def read_wal_and_database(
     reader: NodeReader, node: NodeFacts, listing: probes.DataListing, cache: ReadCache
 ) -> NodeFacts:
-    """Read the WAL and the database."""
     root, files = files_to_assess(node, listing)
     seen = _read_data_unless_cached(reader, node, root, files, cache)
     if find_backup_to_read(node) is not None:

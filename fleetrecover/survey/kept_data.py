@@ -216,7 +216,6 @@ def _read_run_backups(
 
 
 def read_backup_file_list(reader: NodeReader, run_dir: RunDir, path: str) -> Sequence[probes.WalFile]:
-    """List etcd's files in one of a run's backups."""
     wal_link = posixpath.join(run_dir.path, f"wal-of-{posixpath.basename(path)}")
     return reader.read(evidence.list_backup_files(posixpath.join(path, "member"), wal_link)) or ()
 

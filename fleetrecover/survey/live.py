@@ -38,14 +38,12 @@ class RunningMember:
 
     @property
     def ctl(self) -> Etcdctl:
-        """Its etcdctl."""
         container = find_running_etcd(self.survey.fleet, self.node)
         assert container is not None  # it has reported its status
         return runtime_of(self.survey.fleet, self.node.host).etcdctl(container)
 
     @property
     def reader(self) -> NodeReader:
-        """A reader of its host."""
         return NodeReader(self.node.host, self.transport)
 
     def has_revision(self, revision: int) -> bool:
@@ -111,15 +109,12 @@ class RunningMember:
                 start += limit
 
     def existing(self, keys: Iterable[bytes]) -> set[bytes]:
-        """Return the keys that exist."""
         return {key for key, __ in self.read_keys(keys, values=False)}
 
     def values(self, keys: Iterable[bytes]) -> Mapping[bytes, bytes]:
-        """Return the values of the keys that exist."""
         return {key: found.value for key, found in self.read_keys(keys)}
 
     def keys_under(self, prefix: bytes) -> Iterable[bytes]:
-        """Return the keys with a prefix."""
         return self._run_read_txn(commands.build_read_txn([prefix], prefix=True))
 
     def _run_read_txn(self, text: bytes) -> dict[bytes, commands.StoredKey]:

@@ -82,7 +82,6 @@ class NodeReader:
         self.prefetch_commands([probe.command for probe in wanted])
 
     def prefetch_commands(self, wanted: Sequence[Command]) -> None:
-        """Prefetch the results of these commands in one batch."""
         commands = [command for command in wanted if command not in self.ahead]
         if commands:
             self._send_commands(commands)

@@ -97,7 +97,6 @@ def rke_source_from_etcd_value(name: str, description: str, value: bytes) -> Rke
 
 
 def rke_source_from_state_file(name: str, description: str, text: bytes) -> RkeSource:
-    """Return the source that the JSON of a state file is."""
     try:
         document = load_json(text, description)
         settings, certificates = (

@@ -50,7 +50,6 @@ class LossWindow:
 
     @property
     def text(self) -> str:
-        """The window as one sentence."""
         start, end = self.bounds
         if start is None:
             return _("The time of any lost writes is unknown.")

@@ -64,5 +64,4 @@ def _default_to_local_zone(moment: datetime) -> datetime:
 
 
 def format_time_with_zone(moment: datetime) -> str:
-    """Format a time to the second, with the name of its zone."""
     return f"{moment:%Y-%m-%d %H:%M:%S %Z}"

@@ -54,7 +54,6 @@ def _compile_secret_pattern() -> None:
 
 
 def clear_secrets() -> None:
-    """Forget all passwords."""
     with _lock:
         _known.clear()
         _public.clear()

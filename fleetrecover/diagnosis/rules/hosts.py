@@ -198,7 +198,6 @@ def first_host_obstacle_finding(survey: Survey, node: NodeFacts, peer: NodeFacts
 
 
 def host_obstacle_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> list[Finding]:
-    """Return all such findings."""
     return [
         *filter(None, [absent_disk_finding(survey, node)]),
         *kubeadm_join_findings(survey, node),

@@ -236,7 +236,6 @@ class Protections:
 
     @cached_property
     def _custom_resources_by_namespace(self) -> dict[str, list[bytes]]:
-        """The keys of the custom resources in each namespace."""
         found: dict[str, list[bytes]] = {}
         for key in self.history.keys_ever_written(REGISTRY.encode()):
             name = object_name_of(key)

@@ -95,7 +95,6 @@ def _choose_rows_to_show(deletions: Sequence[Deletion]) -> list[Deletion]:
 
 
 def _missing_dependencies(history: KeyHistory, versions: Sequence[tuple[KeyWrite, int]]) -> set[KeyWrite]:
-    """Return the dependencies of these versions that the cluster lacks."""
     return {each.needed for each in find_object_dependencies(history, versions) if not history.get(each.needed.key)}
 
 

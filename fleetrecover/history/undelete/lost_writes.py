@@ -64,7 +64,6 @@ class LostWrites:
 
     @property
     def backup_location(self) -> str:
-        """The backup as `undelete --from` takes it."""
         return f"{self.host}:{self.backup}"
 
     def count_loss(self, hosts: Iterable[str]) -> DataLoss:
@@ -207,11 +206,9 @@ class KeyNames:
     keys: tuple[bytes, ...]
 
     def describe(self, *, in_full: bool) -> str:
-        """Return their names."""
         return _format_key_names(self.keys, bounds.LOSS_NAMES if in_full else _NAMED)
 
     def __str__(self) -> str:
-        """Return the full list."""
         return str(self.describe(in_full=True))
 
 

@@ -40,7 +40,6 @@ def owner_chain(key: bytes, coming: Mapping[bytes, ObjectMetadata], by_uid: Mapp
 def order_writes_safely(
     writes: Mapping[bytes, KeyWrite], coming: Mapping[bytes, ObjectMetadata], *, paused: bool
 ) -> tuple[KeyWrite, ...]:
-    """Return the writes of the keys that are `coming`, in a safe order."""
     by_uid = {meta.uid: key for key, meta in coming.items()}
     ranks = {key: _write_order_rank(writes[key]) for key in coming}
 

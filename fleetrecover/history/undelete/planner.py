@@ -671,7 +671,6 @@ class _Planner:
         return frozenset(key for key in volumes if not objects.is_erased_with_claim(live.get(key, b"")))
 
     def unresolved_conflict(self, key: bytes) -> Conflict:
-        """Return a conflict that stays, with its reason."""
         if key in self.left_out:
             return replace(self.conflicts[key], protected=self.left_out[key].reason)
         return self.conflicts[key]

@@ -385,7 +385,6 @@ def _ansible_become_notes(host: _Host) -> list[str]:
 
 
 def _deduplicate_notes(notes: Iterable[Iterable[str]]) -> list[str]:
-    """Return the notes without duplicates."""
     found: dict[str, None] = {}
     for each in notes:
         for note in each:

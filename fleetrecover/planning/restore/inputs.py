@@ -132,7 +132,6 @@ class RestorePlan:
         return tuple(step for part in self.stages for step in part.steps)
 
     def find_stage(self, name: str) -> Stage | None:
-        """Return the stage with that name, if the plan has one."""
         return next((part for part in self.stages if part.name == name), None)
 
 

@@ -116,7 +116,6 @@ class ReseedSpec:
 
     @property
     def hosts(self) -> tuple[str, ...]:
-        """The names of the target hosts."""
         return tuple(target.host for target in self.heirs)
 
 
