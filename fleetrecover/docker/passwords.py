@@ -32,6 +32,11 @@ def find_script_passwords(script: str) -> set[str]:
     return cover.passwords
 
 
+def mask_script_passwords(script: str) -> str:
+    """Return a line of shell with stars for what is certainly a password, however short or common it is."""
+    return _SecretMasker().mask_embedded_secrets(script)
+
+
 def mask_and_collect_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, _SecretMasker]:
     """Return the spec with its secrets masked, and the masker, which has collected them."""
     cover = _SecretMasker()
@@ -132,7 +137,7 @@ class _SecretMasker:
             elif equals and name.startswith("-"):
                 shown.append(f"{name}={self._mask_value(name, value, self._is_secret_value(name, value))}")
             else:
-                shown.append(self._mask_embedded_secrets(_GIVEN.sub(self._mask_secret_assignment, word)))
+                shown.append(self.mask_embedded_secrets(_GIVEN.sub(self._mask_secret_assignment, word)))
             before = word if word.startswith("-") and not equals else ""
         return tuple(shown)
 
@@ -166,19 +171,19 @@ class _SecretMasker:
         return name.lstrip("-") not in _HARMLESS and bool(_SECRET.search(name))
 
     def _mask_value(self, name: str, value: str, secret: bool) -> str:
-        return self._record_and_mask(name, value) if secret else self._mask_embedded_secrets(value)
+        return self._record_and_mask(name, value) if secret else self.mask_embedded_secrets(value)
 
     def _record_and_mask(self, name: str, value: str) -> str:
         if value == "***":  # an earlier rule has masked it
             return value
         self.found.add(value)
-        self._mask_embedded_secrets(value)  # for the passwords inside it, as in a proxy's URL
+        self.mask_embedded_secrets(value)  # for the passwords inside it, as in a proxy's URL
         if password := _extract_password(name, value):
             self.found.add(password)
             self.passwords.add(password)
         return "***"
 
-    def _mask_embedded_secrets(self, text: str) -> str:
+    def mask_embedded_secrets(self, text: str) -> str:
         """Mask the secrets within a value, which may be a script or a URL."""
         for user in _IN_URL.findall(text):
             password = user.rstrip("@").partition(":")[2]

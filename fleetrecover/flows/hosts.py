@@ -10,6 +10,7 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.fanout import fan_out
+from fleetrecover.runtime import mask_script_passwords
 
 
 def resolve_ssh_targets(fleet: Fleet, settings: TargetResolver | None = None) -> list[tuple[Host, Target]]:
@@ -39,7 +40,7 @@ def _host_document(host: Host, target: Target) -> dict[str, Any]:
         "agent": target.agent,
         "known_hosts": _paths_as_strings(target.known_hosts),
         "gateway": [_gateway_document(each) for each in target.gateways],
-        "proxy_command": target.proxy_command,
+        "proxy_command": target.proxy_command and mask_script_passwords(target.proxy_command),
         "host_key_alias": target.alias,
     }
 
@@ -77,7 +78,7 @@ def format_ssh_settings(fleet: Fleet, host_targets: Sequence[tuple[Host, Target]
 
 def _describe_ssh_route(target: Target) -> str:
     if target.proxy_command is not None:
-        return target.proxy_command
+        return mask_script_passwords(target.proxy_command)
     return join_text(" → ", (gateway.ssh_destination for gateway in target.gateways)) or _("directly")
 
 

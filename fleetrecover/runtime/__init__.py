@@ -1,7 +1,7 @@
 """The runtimes that run etcd on a node: their interface (`base`), its implementations, and the detection of supervisors."""
 
 from fleetrecover.commands.supervisors import find_supervisors
-from fleetrecover.docker.passwords import find_script_passwords
+from fleetrecover.docker.passwords import find_script_passwords, mask_script_passwords
 from fleetrecover.docker.rke import RkeEtcd, build_rke_etcd_container
 from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
 from fleetrecover.runtime.one_cluster import select_own_instances_by_host
@@ -58,6 +58,7 @@ __all__ = [
     "is_rancher",
     "list_all_etcd_containers",
     "manual_commands_of",
+    "mask_script_passwords",
     "passwords_of_definition",
     "recreates_container",
     "reenable_cron_lines_command",

@@ -148,3 +148,13 @@ def test_init_and_diagnose_report_an_unknown_host_key_alike(
     said = capsys.readouterr().err
     assert "its host key is not in /kh" in said
     assert "Next: compare the fingerprint" in said
+
+
+@pytest.mark.parametrize("options", [[], ["--json"]])
+@pytest.mark.parametrize("password", ["hunter2-of-the-bastion", "root", "'a b'"])
+def test_a_proxy_command_is_printed_without_its_password(tmp_path, capsys, options, password) -> None:
+    command = "sshpass -p {} ssh -o StrictHostKeyChecking=yes -p 2200 -W 10.0.0.11:22 root@bastion"
+    (tmp_path / "config").write_text(f"ProxyCommand {command.format(password)}\n")
+    (tmp_path / "hosts.toml").write_text('cluster = "prod"\n[[hosts]]\nname = "etcd1"\naddress = "10.0.0.11"\n')
+    assert run_command_line(["hosts", *options]) == 0
+    assert command.format("***") in capsys.readouterr().out
