@@ -5,7 +5,7 @@ They exist only in memory, and no `Command` holds one. Accounts lock after a few
 - a password that an account has not accepted yet is sent to one account at a time;
 - an account is never sent a password again that it has refused;
 - a password that has been refused, and accepted nowhere, is not sent to the other hosts;
-- a jump host's password is never sent to a node.
+- a jump host's password is never sent to a node, nor a node's to a jump host.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ class Credentials:
 
     def is_given(self, kind: SecretKind) -> bool:
         """Return whether a secret of this kind was given beforehand."""
-        return self._find_supplied_secret(kind) is not None
+        return kind in self._given
 
     def may_answer_sudo(self, *, batch_mode: bool) -> bool:
         """Return whether there is any source for sudo's password."""
@@ -143,7 +143,7 @@ class Credentials:
 
     def is_withheld(self, account: Account) -> bool:
         """Return whether the secret that was given is not sent to an account, because others have refused it."""
-        given = self._find_supplied_secret(account.kind)
+        given = self._given.get(account.kind)
         return given is not None and self._is_discredited(account.kind, given)
 
     @contextmanager
@@ -177,7 +177,7 @@ class Credentials:
 
     def _list_candidate_secrets(self, account: Account) -> Iterator[str]:
         """Yield the secret that was given, then the passwords that the same user has elsewhere, the likeliest first."""
-        if (given := self._find_supplied_secret(account.kind)) is not None:
+        if (given := self._given.get(account.kind)) is not None:
             yield given
         own = [(other, record) for other, record in self._records.copy().items() if other.user == account.user]
         if account.kind is SecretKind.SUDO:  # it usually wants the login password of that host
@@ -186,11 +186,6 @@ class Credentials:
         else:
             likely = [each for each in own if each[0].kind is account.kind]
         yield from (record.accepted for __, record in likely if record.accepted is not None)
-
-    def _find_supplied_secret(self, kind: SecretKind) -> str | None:
-        if kind is SecretKind.GATEWAY and kind not in self._given:
-            return self._given.get(SecretKind.LOGIN)
-        return self._given.get(kind)
 
     def _is_discredited(self, kind: SecretKind, value: str) -> bool:
         """Return whether a password has been refused and accepted nowhere. A key file cannot be locked out."""

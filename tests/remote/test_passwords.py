@@ -285,6 +285,21 @@ def test_a_script_gives_the_jump_hosts_password_apart(connect, make_sshd, tmp_pa
     assert failures(jump, server) == 0
 
 
+@pytest.mark.parametrize("way", ["gateway", "ProxyCommand"])
+def test_the_nodes_password_is_not_sent_to_a_jump_host(connect, make_sshd, tmp_path, way):
+    jump, server = make_sshd(*BY_PASSWORD, password=OTHER), make_sshd(*BY_PASSWORD, password=RIGHT)
+    (tmp_path / "jump").write_text(jump.known_line("localhost"))
+    options = f"-F /dev/null -o UserKnownHostsFile={tmp_path}/jump -p {jump.port} -l {PASSWORD_USER}"
+    route = {"config": f"ProxyCommand ssh {options} -W %h:%p localhost"}
+    if way == "gateway":
+        route = {"gateway": f"{PASSWORD_USER}@127.0.0.1:{jump.port}"}
+    environment = {"FLEETRECOVER_SSH_PASSWORD": RIGHT}
+    with connect([server], environment=environment, known=[jump, server], **route) as (hosts, transport):
+        [error] = users(hosts, transport)
+    assert "FLEETRECOVER_GATEWAY_PASSWORD" in error.hint
+    assert failures(jump) == 0
+
+
 # --- passphrases
 
 
