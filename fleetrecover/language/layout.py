@@ -18,7 +18,9 @@ CLOSING = "，。；：）、！？”』」》…"
 """Characters that must not start a line."""
 OPENING = "（“『「《"
 """Characters that must not end a line."""
-PIECE = re.compile(rf"[{OPENING}]*(?:`[^`]*`|[^\s\u2e80-\u9fff\uff00-\uffef“”…]+|[^\s])[{CLOSING}]*")
+IN_BACKQUOTES = r"""(?<![A-Za-z0-9_-])`(?:(?<=[ =<"])'[^'\n]*'|"'"|[^`])++`(?![A-Za-z0-9])"""
+"""Code in a message. A backquote inside a shell's single quotes, or in the middle of a name, is the user's own text."""
+PIECE = re.compile(rf"[{OPENING}]*(?:{IN_BACKQUOTES}|[^\s\u2e80-\u9fff\uff00-\uffef“”…]+|[^\s])[{CLOSING}]*")
 """A unit that is not broken: a command, a Latin word or one character, with its punctuation."""
 
 

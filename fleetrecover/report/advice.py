@@ -8,6 +8,7 @@ from pathlib import Path
 from shlex import quote
 
 from fleetrecover.language import _
+from fleetrecover.language.layout import IN_BACKQUOTES
 
 DIAGNOSE_ADVICE = _("`fleetrecover diagnose` says what to do")
 
@@ -28,10 +29,10 @@ _BY_CHECK: Mapping[str, str] = {
 _ON_A_CLUSTER = "check|clean|diagnose|history|hosts|plan|recover|run-config|snapshot|step|survey|undelete|undo|verify"
 # A space and one shell word. Inside quotes, a backquote or semicolon does not end the command.
 _ARGUMENT = r"""(?: (?:'[^']*'|"[^"]*"|[^\s`'";；])++)"""
-_IN_BACKQUOTES = rf"(?<=`)(?:fleetrecover (?:{_ON_A_CLUSTER})|fab [a-z][a-z-]*){_ARGUMENT}*(?=`)"
+_BETWEEN_BACKQUOTES = rf"(?<=`)(?:fleetrecover (?:{_ON_A_CLUSTER})|fab [a-z][a-z-]*){_ARGUMENT}*(?=`)"
 # As in "make a new plan: fleetrecover plan", with English or Chinese punctuation.
 _BARE_IN_A_HINT = rf"(?:^|(?<=: )|(?<=：))fleetrecover (?:{_ON_A_CLUSTER}){_ARGUMENT}*(?=$|[;；])"
-_COMMAND = re.compile(f"{_IN_BACKQUOTES}|{_BARE_IN_A_HINT}")
+_COMMAND = re.compile(f"{_BETWEEN_BACKQUOTES}|{_BARE_IN_A_HINT}")
 
 
 def failed_check_advice(check: str) -> str:
@@ -76,4 +77,4 @@ def quote_bare_commands(text: str) -> str:
     >>> quote_bare_commands("make a new plan: fleetrecover plan")
     'make a new plan: `fleetrecover plan`'
     """
-    return re.sub(f"`[^`]*`|({_BARE_IN_A_HINT})", lambda found: f"`{found[1]}`" if found[1] else found[0], text)
+    return re.sub(f"{IN_BACKQUOTES}|({_BARE_IN_A_HINT})", lambda found: f"`{found[1]}`" if found[1] else found[0], text)

@@ -10,9 +10,8 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from fleetrecover.language import _, translate
-from fleetrecover.language.layout import has_wide_chars
+from fleetrecover.language.layout import IN_BACKQUOTES, has_wide_chars
 
-_IN_BACKQUOTES = re.compile(r"`([^`]+)`")
 _LONG = re.compile(r"[a-z][^ ]*(?: [^ ]+){3,}")
 _SHORT = re.compile(r"(?:fleetrecover|fab|rke|kubectl) .+|(?:ssh|systemctl) \S+ .+")
 _NEEDS_AN_ARGUMENT = re.compile(
@@ -52,14 +51,14 @@ def split_off_commands(paragraph: str, is_command: Callable[[str], bool]) -> Ite
     then run:
     fab reset
     """
-    commands = [found for found in _IN_BACKQUOTES.finditer(paragraph) if is_command(found[1])]
+    commands = [found for found in re.finditer(IN_BACKQUOTES, paragraph) if is_command(found[0][1:-1])]
     starts = [*(found.start() for found in commands), len(paragraph)]
     before = paragraph[: starts[0]]
     for found, end in zip(commands, starts[1:], strict=True):
         tail, rest = _END_OF_CLAUSE.split(paragraph[found.end() : end], maxsplit=1)
         if clause := _build_clause(before, tail):
             yield Fragment(clause)
-        yield Fragment(found[1], is_command=True)
+        yield Fragment(found[0][1:-1], is_command=True)
         before = rest.lstrip(_GAP)
     if before or not commands:
         yield Fragment(before)

@@ -17,7 +17,7 @@ from rich.console import Console
 from rich.markup import escape
 
 from fleetrecover.language import Translated, format_text, join_text, pad_text, translate
-from fleetrecover.language.layout import has_wide_chars, translate_table, wrap_wide_text
+from fleetrecover.language.layout import IN_BACKQUOTES, has_wide_chars, translate_table, wrap_wide_text
 from fleetrecover.language.message import expand_line_breaks
 from fleetrecover.report.advice import add_inventory_option, quote_bare_commands
 from fleetrecover.report.commands import is_long_command, is_whole_command, split_off_commands
@@ -186,7 +186,7 @@ def wrap_words(text: str, width: int, first: str, then: str) -> list[str]:
     if has_wide_chars(text):
         return wrap_wide_text(text, max(width, 20), first, then)
     lines = textwrap.wrap(
-        re.sub(r"`[^`]*`", lambda found: found[0].replace(" ", HELD), text),
+        re.sub(IN_BACKQUOTES, lambda found: found[0].replace(" ", HELD), text),
         max(width, 20),
         initial_indent=first,
         subsequent_indent=then,

@@ -38,6 +38,7 @@ class SafeConsole(Console):
             stderr=stderr,
             color_system=None if plain else "auto",
             highlight=False,
+            emoji=False,  # `:100:` may be a part of an address or a name
             width=None if stream.isatty() else PLAIN_WIDTH,
         )
 
