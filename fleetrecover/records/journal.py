@@ -40,6 +40,14 @@ def state_directory() -> Path:
     return (Path(base) if base else Path.home() / ".local" / "state") / "fleetrecover"
 
 
+def create_cluster_directory(directory: Path) -> None:
+    """Create a cluster's directory in the state directory, for its owner alone. Raises OSError."""
+    for level in (directory.parent, directory):
+        # `parents=True` ignores `mode` for the parents, so create each level explicitly.
+        level.mkdir(parents=True, exist_ok=True, mode=0o700)
+    directory.chmod(0o700)
+
+
 class Journal:
     """Append to one run's file. Thread-safe; every line is on the disk before `write` returns."""
 
@@ -47,10 +55,7 @@ class Journal:
         self.path = path
         self.run = run
         self._lock = Lock()
-        for directory in (path.parent.parent, path.parent):
-            # `parents=True` ignores `mode` for the parents, so create each level explicitly.
-            directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-        path.parent.chmod(0o700)
+        create_cluster_directory(path.parent)
         self._fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
         os.fchmod(self._fd, 0o600)
 

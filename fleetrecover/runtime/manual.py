@@ -325,6 +325,11 @@ def place_rke_snapshot(file_name: str) -> str:
 RKE_STATE_FILE = "cluster.rkestate"
 
 
+def rename_rke_state(suffix: str) -> str:
+    """Give RKE's state file in the current directory a suffix, unless a file has that name."""
+    return join(("mv", "-n", RKE_STATE_FILE, f"{RKE_STATE_FILE}.{suffix}"))
+
+
 def extract_rke_state(archive: str) -> str:
     """Write RKE's state file from a zip into the current directory, with its stored mode, unless one is there."""
     return join(("unzip", "-n", archive, RKE_STATE_FILE))

@@ -62,6 +62,9 @@ def cluster(newcomer, tmp_path, monkeypatch):
 
 def finish_with_rke(cluster, advice, client):
     *__, restore, verify = quoted(advice)
+    for line in quoted(advice):
+        if line.startswith(("mv ", "unzip ")):
+            type_line(f"cd {cluster.desk}; {line}")
     run_rke_restore(cluster.lab, cluster.desk, restore, cluster.authority)
     for host in cluster.lab.hosts:
         healthy = "docker exec etcd etcdctl endpoint health"
@@ -70,7 +73,7 @@ def finish_with_rke(cluster, advice, client):
     assert cluster.tool.run(*shlex.split(verify)[1:]).code == 0
 
 
-@types(manual.receive_private_file, "{} <{}", manual.place_rke_snapshot)
+@types(manual.receive_private_file, "{} <{}", manual.place_rke_snapshot, manual.rename_rke_state)
 def test_new_machines_get_the_state_and_a_repacked_database(cluster):
     lab, tool, desk = cluster.lab, cluster.tool, cluster.desk
     bare = desk / "db"
@@ -82,6 +85,10 @@ def test_new_machines_get_the_state_and_a_repacked_database(cluster):
     assert refused.code == 20 and "--like" not in refused.document["hint"]
     assert [path for host in lab.hosts for path in host.path("/var/lib").glob("etcd*/*")] == []
     assert "keep the workers" in refused.document["hint"]
+    assert list(desk.iterdir()) == [bare]
+    (desk / "cluster.rkestate").write_text(
+        '{"desiredState": {}, "currentState": {}}'
+    )  # as RKE's failed restore leaves it
     assert [type_line(line).code for line in quoted(refused.document["hint"]) if line.startswith("ssh ")] == [0, 0]
     finish_with_rke(cluster, refused.document["hint"], client)
 

@@ -44,7 +44,7 @@ def restore_snapshot(env: RestoreEnvironment, options: RestoreOptions) -> Restor
 def preview_restore(env: RestoreEnvironment, options: RestoreOptions) -> tuple[Survey, RestorePlan]:
     """Make every check before the prompt and return the plan, changing nothing. An available cluster is no obstacle."""
     with scratch_directory() as directory:
-        flow = _Restore(env, RestorePlanner(env, replace(options, replace_living=True, output_dir=None), directory))
+        flow = _Restore(env, RestorePlanner(env, replace(options, replace_living=True, dry_run=True), directory))
         seen = flow.survey_and_plan(None)
         plan = replace(seen.plan, lost_objects=flow.list_losses(seen), leased=flow.read_snapshot_leased_keys())
     if seen.survey.healthy_nodes and not (options.replace_living or plan.has_moved_data):

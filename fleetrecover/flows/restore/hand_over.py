@@ -26,9 +26,10 @@ from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.snapshot import has_checksum_trailer
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.flows.rke_sources import list_rke_sources_in_snapshot
+from fleetrecover.flows.rke_sources import list_rke_sources_in_snapshot, write_state_zip
 from fleetrecover.language import _
 from fleetrecover.language.message import join_paragraphs
+from fleetrecover.records.journal import create_cluster_directory, state_directory
 from fleetrecover.runtime import manual
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments, strip_archive_suffix, write_snapshot_zip
 from fleetrecover.snapshots.transfer import Obtained
@@ -60,13 +61,13 @@ def refuse_hosts_unknown_to_rke(
     file: Obtained,
     attached: Attachments,
     like: Path | None,
-    directory: Path | None,
     *,
+    dry_run: bool,
     etcd_only: Rerun | None = None,
 ) -> None:
     """Raise Refused with the steps of RKE's restore if its state has the address of none of these hosts.
 
-    The files that RKE needs are written to `directory` first. Without one, as in a dry run, no steps are printed.
+    The files that RKE needs are written first. A dry run writes none, and so prints no steps.
     `etcd_only` is the command that restores etcd on the hosts all the same, if they can run it.
     """
     nodes = [survey.node(name) for name in hosts]
@@ -77,10 +78,10 @@ def refuse_hosts_unknown_to_rke(
         "the snapshot is intact, but RKE's state has no etcd node at the address of {hosts}. No host was changed",
         hosts=", ".join(hosts),
     )
-    if directory is None:
+    if dry_run:
         raise Refused(message, hint=_("run the command without --dry-run: it prepares the files for RKE's own restore"))
     title = _("give the hosts their old addresses, and run the same command again. If that is impossible:")
-    advice = prepare_rke_restore(survey, nodes[0], file, attached, state, directory=directory, title=title)
+    advice = prepare_rke_restore(survey, nodes[0], file, attached, state, title=title)
     if etcd_only is not None:
         advice = join_paragraphs(
             [
@@ -98,15 +99,19 @@ def prepare_rke_restore(
     attached: Attachments,
     state: RkeSource,
     *,
-    directory: Path,
     title: str,
 ) -> str:
-    """Write the files for RKE's restore to `directory`, and return its steps. `node` gets the zip. Raises InputError."""
-    directory = directory.absolute()
+    """Write the files for RKE's restore beside the journals, and return its steps. `node` gets the zip. Raises InputError."""
+    # The files hold the CA's key, and the directory of cluster.yml is often a git checkout.
+    directory = state_directory().absolute() / survey.fleet.cluster
+    try:
+        create_cluster_directory(directory)
+    except OSError as error:
+        raise InputError(_("{path} cannot be written: {reason}", path=directory, reason=error.strerror)) from error
     name, placing = _prepare_zip(survey, node, file, directory)
     zip_has_state = not placing and bool(attached.rke_state)
     steps = [
-        *([] if zip_has_state else [_prepare_state_file(state, directory)]),
+        *([] if zip_has_state else _prepare_state_file(state, directory)),
         # RKE tells only the listed workers where the new API servers are.
         _("in cluster.yml, replace the lost hosts with the new ones, and keep the workers that still run"),
         *placing,
@@ -118,25 +123,22 @@ def _read_state_file(path: Path) -> RkeSource:
     return rke_source_from_state_file(str(path), str(path), read_bytes(path, bounds.JSON))
 
 
-def _prepare_state_file(state: RkeSource, directory: Path) -> str:
-    """Write RKE's state unless the directory has it, and return the step that puts it in place. Raises InputError."""
-    usual = directory / manual.RKE_STATE_FILE
-    own = _read_state_file(usual).certificates.get(_CA) if usual.exists() else None
-    if own is not None and own.strip() == state.certificates[_CA].strip():
-        return _("keep {path} beside cluster.yml. It holds the cluster's private keys", path=usual)
-    is_taken = usual.exists()
-    path = directory / f"cluster-{hashlib.sha256(state.state_file).hexdigest()[:8]}.rkestate" if is_taken else usual
-    _write_once(path, lambda sink: sink.write(state.state_file))
-    step = _(
-        "RKE's state was written to {path}, and holds the cluster's private keys. Put it beside cluster.yml as {name}",
-        path=path,
-        name=manual.RKE_STATE_FILE,
-    )
-    if not is_taken:
-        return step
-    if own is None:
-        return _("{step}. {path} is empty, as a failed restore by RKE leaves it", step=step, path=usual)
-    return _("{step}. {path} has another cluster's CA", step=step, path=usual)
+def _prepare_state_file(state: RkeSource, directory: Path) -> list[str]:
+    """Write a zip with RKE's state, and return the steps that put it beside cluster.yml. Raises InputError."""
+    digest = hashlib.sha256(state.state_file).hexdigest()[:8]
+    path = directory / f"{digest}-rkestate.zip"
+    write_state_zip(path, state.state_file)
+    return [
+        # A failed restore by RKE leaves an empty state, from which RKE would make a new CA.
+        _(
+            "in the directory of cluster.yml, rename cluster.rkestate if there is one: `{rename}`",
+            rename=manual.rename_rke_state(f"before-{digest}"),
+        ),
+        _(
+            "write the snapshot's state there: `{extract}`. Then delete that zip, which holds the cluster's private keys",
+            extract=manual.extract_rke_state(str(path)),
+        ),
+    ]
 
 
 def _prepare_zip(survey: Survey, node: NodeFacts, file: Obtained, directory: Path) -> tuple[str, list[str]]:

@@ -119,7 +119,7 @@ class RestoreOptions:
     at: Moment | None = None
     accept_missing_keys: bool = False
     bump: int = 0  # by how much to raise the revision; 0 lets the plan choose
-    output_dir: Path | None = field(default=Path(), kw_only=True)  # for the files of RKE's restore; None writes none
+    dry_run: bool = field(default=False, kw_only=True)  # the files for RKE's restore are not written
     suggested_as: Rerun | None = field(default=None, kw_only=True)  # the command, if `recover` has gone on to it
 
 
@@ -240,7 +240,7 @@ class RestorePlanner:
             etcd_only = None if lacks_certificates else options.suggested_as
             hosts = [node.name for node in nodes]
             refuse_hosts_unknown_to_rke(
-                survey, hosts, self.file, attached, options.like, options.output_dir, etcd_only=etcd_only
+                survey, hosts, self.file, attached, options.like, dry_run=options.dry_run, etcd_only=etcd_only
             )
         self.rke_state = find_state_without_hosts(nodes, attached, options.like)
 

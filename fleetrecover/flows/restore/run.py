@@ -271,7 +271,6 @@ class RestoreRun:
                 planner.file,
                 planner.read_attachments_once(survey),
                 planner.rke_state,
-                directory=planner.options.output_dir or self.handle.journal.path.parent,
                 title=_(
                     "Kubernetes is not running, and RKE knows none of these hosts. It has to restore the snapshot again:"
                 ),

@@ -1,6 +1,8 @@
 """A restore onto hosts that RKE does not know ends with the files and the steps for RKE's own restore."""
 
 import json
+import shutil
+import subprocess
 import zipfile
 from dataclasses import replace
 from types import SimpleNamespace
@@ -8,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import Refused
+from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.flows.restore.hand_over import refuse_hosts_unknown_to_rke
 from fleetrecover.flows.restore.observe import RestoreOptions, RestorePlanner
@@ -17,6 +19,7 @@ from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.transfer import Content, Obtained
 from tests.fakes.surveys import container, node, survey
 from tests.snapshots.files import snapshot
+from tests.terminal import commands_in
 
 DATABASE = snapshot()
 
@@ -39,9 +42,16 @@ CERTIFIED = host(1, has_certificate=True)
 
 
 @pytest.fixture
-def desk(tmp_path):
+def desk(tmp_path, monkeypatch):
+    """The current directory."""
     (tmp_path / "desk").mkdir()
+    monkeypatch.chdir(tmp_path / "desk")
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "state"))
     return tmp_path / "desk"
+
+
+def written(desk):
+    return sorted(desk.with_name("state").glob("*/*"))
 
 
 def obtained(desk, kind=ArchiveKind.ZIP, notes=()):
@@ -58,7 +68,7 @@ def hand_over(desk, *, nodes=(NEW,), kind=ArchiveKind.ZIP, notes=(), stored=stat
     file = obtained(desk, kind, notes)
     names, attached = [each.name for each in nodes], Attachments(rke_state=stored)
     try:
-        refuse_hosts_unknown_to_rke(survey(*nodes), names, file, attached, like, desk if writes else None)
+        refuse_hosts_unknown_to_rke(survey(*nodes), names, file, attached, like, dry_run=not writes)
     except Refused as refusal:
         return refusal.hint
     return None
@@ -67,7 +77,7 @@ def hand_over(desk, *, nodes=(NEW,), kind=ArchiveKind.ZIP, notes=(), stored=stat
 def test_rkes_own_zip_on_a_host_needs_no_other_file(desk):
     advice = hand_over(desk)
     assert "`rke etcd snapshot-restore --name nightly`" in advice and "--like" not in advice
-    assert list(desk.iterdir()) == []
+    assert written(desk) == []
 
 
 @pytest.mark.parametrize(
@@ -80,25 +90,36 @@ def test_our_own_restore_goes_on_if_rke_knows_a_host_or_has_no_part_in_it(desk, 
 @pytest.mark.parametrize("shape", [{"kind": ArchiveKind.RAW}, {"kind": ArchiveKind.BARE}, {"notes": ("renamed",)}])
 def test_any_other_file_is_repacked_with_a_checksum_and_the_state_is_written(desk, shape):
     advice = hand_over(desk, **shape)
-    [packed] = desk.glob("*.zip")
+    [packed] = [path for path in written(desk) if "rkestate" not in path.name]
     assert zipfile.ZipFile(packed).read(f"/backup/{packed.stem}") == DATABASE
-    assert (desk / "cluster.rkestate").read_bytes() == state()
     assert f"--name {packed.stem}`" in advice
-    assert all(str(path) in advice and path.stat().st_mode & 0o777 == 0o600 for path in desk.iterdir())
+    assert [(str(path) in advice, path.stat().st_mode & 0o777) for path in written(desk)] == [(True, 0o600)] * 2
+    assert packed.parent.stat().st_mode & 0o777 == 0o700
+    assert list(desk.iterdir()) == []
 
 
-@pytest.mark.parametrize(
-    ("there", "says", "files"),
-    [
-        (b'{"desiredState": {}, "currentState": {}}', "is empty", 2),
-        (state("theirs"), "another cluster's CA", 2),
-        (state() + b"\n", "keep ", 1),
-    ],
-)
-def test_a_state_file_that_is_there_is_named_and_not_overwritten(desk, there, says, files):
-    (desk / "cluster.rkestate").write_bytes(there)
-    assert says in hand_over(desk, kind=ArchiveKind.BARE)
-    assert ((desk / "cluster.rkestate").read_bytes(), len(list(desk.glob("*.rkestate")))) == (there, files)
+@pytest.mark.skipif(not shutil.which("unzip"), reason="needs unzip")
+@pytest.mark.parametrize("there", [None, b'{"desiredState": {}, "currentState": {}}', state("theirs")])
+def test_the_steps_put_the_state_beside_cluster_yml_and_overwrite_no_file(desk, there):
+    if there is not None:
+        (desk / "cluster.rkestate").write_bytes(there)
+    for __ in range(2):
+        for line in commands_in(hand_over(desk, kind=ArchiveKind.BARE))[:2]:
+            subprocess.run(line, shell=True, check=False)
+        assert (desk / "cluster.rkestate").read_bytes() == state()
+        assert (desk / "cluster.rkestate").stat().st_mode & 0o777 == 0o600
+    assert there is None or there in [path.read_bytes() for path in desk.iterdir()]
+
+
+def test_a_cluster_rkestate_that_cannot_be_read_does_not_matter(desk):
+    (desk / "cluster.rkestate").mkdir()
+    assert "unzip -n" in hand_over(desk, kind=ArchiveKind.BARE)
+
+
+def test_a_state_directory_that_cannot_be_made_is_an_input_error(desk):
+    desk.with_name("state").touch()
+    with pytest.raises(InputError, match="cannot be written"):
+        hand_over(desk, kind=ArchiveKind.BARE)
 
 
 def test_a_state_file_that_was_given_is_not_advised_again(desk):
@@ -109,7 +130,7 @@ def test_a_state_file_that_was_given_is_not_advised_again(desk):
 
 def test_a_dry_run_writes_no_file(desk):
     assert "without --dry-run" in hand_over(desk, kind=ArchiveKind.BARE, writes=False)
-    assert list(desk.iterdir()) == []
+    assert written(desk) == []
 
 
 def test_the_steps_keep_the_workers_and_a_worker_is_no_etcd_node(desk):
@@ -121,7 +142,7 @@ SUGGESTED = Rerun(("snapshot", "restore", "nightly"))
 
 
 def needs_rke_afterwards(desk, only_host, suggested_as=None):
-    options = RestoreOptions("nightly", output_dir=desk, suggested_as=suggested_as)
+    options = RestoreOptions("nightly", suggested_as=suggested_as)
     planner = RestorePlanner(None, options, desk, obtained(desk), attached=Attachments(rke_state=state()))
     planner._check_that_rke_knows_hosts(survey(only_host), SimpleNamespace(dead=frozenset()))
     return planner.rke_state is not None
