@@ -18,7 +18,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import flush_path, quote
 from fleetrecover.facts import ROLE_LABEL, Role
-from fleetrecover.language import _
+from fleetrecover.language import _, join_text
 from fleetrecover.model import Command
 
 SETTINGS = "/etc/systemd/system"
@@ -172,6 +172,18 @@ def stop_unit(
         undo=_("systemctl start {unit} when the unit is released, if it was running", unit=unit),
         shown="; ".join([*shown, f"systemctl stop {unit}"]),
     )
+
+
+def block_and_stop_unit(paths: RunPaths, unit: str, stop: Action) -> Action:
+    """Block a unit, and run its `stop_unit`. One script does both, because a node finishes it even if the run is killed."""
+    block = block_unit_start(paths, unit)
+    command = Command(
+        stop.command.name,
+        block.command.script + stop.command.script,
+        timeout=block.command.timeout + stop.command.timeout,
+        shown=f"{block.command.shown}; {stop.command.shown}",
+    )
+    return Action(command, join_text("; ", (block.undo, stop.undo)))
 
 
 def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:

@@ -22,12 +22,12 @@ from fleetrecover.steps import Stage
 def block_units_for_replanning(driver: Driver, hold_stage: Stage) -> Iterator[None]:
     """Block the units, so that none can recreate a container while the caller surveys and plans again.
 
-    They stay blocked afterwards. After a failure or Ctrl-C they are unblocked, because nothing has been stopped yet.
+    They stay blocked afterwards. After a failure or a signal they are unblocked, because nothing has been stopped yet.
     """
     try:
         driver.run_stage(hold_stage)
         yield
-    except (Exception, KeyboardInterrupt):
+    except BaseException:
         unblock_held_units(driver, hold_stage)
         raise
 

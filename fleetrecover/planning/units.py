@@ -5,6 +5,9 @@ stopped, each unit is held: a drop-in makes every start fail. Holding stops noth
 The hosts are then surveyed again, since no container can appear unnoticed any more, and the unit is stopped with its
 container.
 
+A serving member's unit is held only by the step that stops it. A run that is killed before that must not leave a member
+that serves and cannot restart. Its container is stable, so it needs no survey in between.
+
 When the cluster is healthy, the units are released and started one node at a time, because a unit may recreate its
 container. Its unchanged definition is correct for the new data: etcd ignores `--initial-*` once it finds a WAL.
 """
@@ -38,7 +41,10 @@ Where = Callable[[NodeFacts], tuple[RunPaths, str]]
 
 def find_unblocked_units(survey: Survey, node: NodeFacts, steps: Sequence[s.Step]) -> frozenset[str]:
     """Return the node's units that are held neither by these steps nor already by their run."""
-    holding = {step.unit for step in steps if isinstance(step, s.HoldUnit) and step.node == node.name}
+    blocking = [
+        step for step in steps if isinstance(step, s.HoldUnit) or (isinstance(step, s.StopUnit) and step.blocks)
+    ]
+    holding = {step.unit for step in blocking if step.node == node.name}
     runs = {step.paths.run for step in steps if step.node == node.name}
     free = (name for name, (unit, _) in units_starting_etcd(survey, node).items() if unit.held_by not in runs)
     return frozenset(free) - holding
@@ -77,18 +83,25 @@ class Units:
         holding = [self.plan_block(n) for n in nodes if touched and (n.name in touched or n.name not in spared)]
         stopped: set[str] = set()
         stopping = [s.Stage(p.name, p.title, self._insert_stops_in_stage(p, stopped), p.essential) for p in planned]
-        held = {step.node for lane in holding for step in lane}
+        blocked_first = {step.node for lane in holding for step in lane}
+        held = blocked_first | {node.name for node in nodes if node.name in touched and self._list_units_to_block(node)}
         back = [node for node in nodes if node.name not in kept]
         given = [step for node in back for step in self.plan_unblock(node, waits=node.name not in alone, held=held)]
-        first = s.build_stage(HOLD, _("Block the units that start etcd"), holding, sorted(held))
+        first = s.build_stage(HOLD, _("Block the units that start etcd"), holding, sorted(blocked_first))
         last = s.build_stage(RELEASE, _("Unblock the units, one at a time"), [given], [step.node for step in given])
         return [first, *stopping, last if release else None]
 
     def plan_block(self, node: NodeFacts) -> list[s.HoldUnit]:
-        """Hold the node's units that can be held and that this run does not hold yet."""
+        """Hold the node's units, unless its member serves: `plan_stop` holds those."""
+        if node.is_healthy:
+            return []
         paths, data = self.where(node)
+        return [s.HoldUnit(node.name, paths, data, unit=name) for name in self._list_units_to_block(node)]
+
+    def _list_units_to_block(self, node: NodeFacts) -> list[str]:
+        """Return the node's units that can be held and that this run does not hold yet."""
         return [
-            s.HoldUnit(node.name, paths, data, unit=name)
+            name
             for name, (unit, _) in units_starting_etcd(self.survey, node).items()
             if unit.held_by != self.run and not describe_why_unit_unblockable(node, unit)
         ]
@@ -113,8 +126,8 @@ class Units:
             if unit.held_by or (node.name in held and not describe_why_unit_unblockable(node, unit))
         ]
 
-    def plan_stop(self, node: NodeFacts, targets: Sequence[s.FenceTarget]) -> Iterator[s.StopUnit]:
-        """Stop the active units, each with its containers among `targets`.
+    def plan_stop(self, node: NodeFacts, targets: Sequence[s.FenceTarget]) -> Iterator[s.StopUnit | s.HoldUnit]:
+        """Stop the active units, each with its containers among `targets`. A serving member's units are held here.
 
         A container started with --rm is not renamed, and is stopped even if its unit is inactive.
         """
@@ -122,11 +135,14 @@ class Units:
         names = {c.id: c.original_name for c in node.containers}
         vanishing = [c for c in node.own_containers if c.is_removed_on_stop and c.is_running]
         leaving = tuple(build_fence_target(node, c, c.name, stays_available=self.stays_available) for c in vanishing)
+        to_block = self._list_units_to_block(node) if node.is_healthy else []
         for name, (unit, about) in units_starting_etcd(self.survey, node).items():
             own = tuple(target for target in (*targets, *leaving) if names.get(target.id) == about)
             ends = unit.active or any(target in leaving for target in own)
             if ends and (unit.held_by or not describe_why_unit_unblockable(node, unit)):
-                yield s.StopUnit(node.name, paths, data, unit=name, name=about, targets=own)
+                yield s.StopUnit(node.name, paths, data, unit=name, name=about, targets=own, blocks=name in to_block)
+            elif name in to_block:
+                yield s.HoldUnit(node.name, paths, data, unit=name)
 
     def _insert_stops_in_stage(self, part: s.Stage, stopped: set[str]) -> tuple[tuple[s.Step, ...], ...]:
         return tuple(tuple(self._insert_stops_in_lane(lane, stopped)) for lane in part.lanes)

@@ -36,7 +36,10 @@ class HoldUnit(ActionStep):
 
 @dataclass(frozen=True)
 class StopUnit(ActionStep):
-    """Stop a blocked unit and its processes, after renaming its containers (called `name`) as backups."""
+    """Stop a blocked unit and its processes, after renaming its containers (called `name`) as backups.
+
+    With `blocks`, the unit is not blocked yet, and this step blocks it first.
+    """
 
     words: ClassVar[str] = _("stop the unit and its container")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -44,16 +47,21 @@ class StopUnit(ActionStep):
     unit: str
     name: str
     targets: tuple[FenceTarget, ...]
+    blocks: bool = False
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         targets = [(target.id, target.keep_as, target.paused) for target in self.targets]
         grace = max((target.grace for target in self.targets), default=limits.STOP_GRACE)
-        return (with_grace(rt, grace).stop_unit(self.paths, self.unit, self.name, targets),)
+        stop = with_grace(rt, grace).stop_unit(self.paths, self.unit, self.name, targets)
+        return (units.block_and_stop_unit(self.paths, self.unit, stop) if self.blocks else stop,)
 
     def explain(self, rt: Runtime) -> Explained:
+        title = _("stop the unit {unit} and its container {name}", unit=self.unit, name=self.name)
+        if self.blocks:
+            title = _("block the unit {unit}, and stop it and its container {name}", unit=self.unit, name=self.name)
         return self.explain_actions(
-            _("stop the unit {unit} and its container {name}", unit=self.unit, name=self.name),
-            _("the unit is blocked"),
+            title,
+            "" if self.blocks else _("the unit is blocked"),
             _("the unit is stopped, and no container is named {name}", name=self.name),
             rt=rt,
         )

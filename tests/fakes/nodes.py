@@ -307,6 +307,9 @@ class FakeFleet:
                 yield lambda: self._keep(node, step.paths)
                 yield lambda: self._hold_unit(node, run)
             case s.StopUnit():
+                if step.blocks:
+                    yield lambda: self._keep(node, step.paths)
+                    yield lambda: self._hold_unit(node, run)
                 yield lambda: self._unit_is_held(node)
                 for target in step.targets:
                     yield partial(self._change, node, target.id, name=target.keep_as)

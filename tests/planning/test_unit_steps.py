@@ -11,7 +11,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts
 from fleetrecover.planning.units import Units, find_unblocked_units
 from tests.fakes.recovery import NEXT, RUN
-from tests.fakes.surveys import node, survey
+from tests.fakes.surveys import node, status, survey
 from tests.planning.builders import AUTO_REMOVE_ETCD, FENCED_NAME, RECREATING_SUPERVISOR, RUNNING_ETCD, STOPPED_ETCD
 
 WHERE = (RunPaths.from_data_dir(node(1).data, RUN), "/var/lib/etcd")
@@ -62,6 +62,28 @@ def test_a_release_does_not_wait_for_an_etcd_that_is_left_out_or_was_stopped(act
         "etcd1": True,
         "etcd2": False,
     }
+
+
+@pytest.mark.parametrize(
+    ("serves", "active", "expected"),
+    [
+        (True, True, ["HoldUnit etcd1", "StopUnit etcd2 blocks", "Fence etcd2"]),
+        (False, True, ["HoldUnit etcd1", "HoldUnit etcd2", "StopUnit etcd2", "Fence etcd2"]),
+        (True, False, ["HoldUnit etcd1", "HoldUnit etcd2", "Fence etcd2"]),
+    ],
+    ids=["serving", "without a leader", "serving beside an inactive unit"],
+)
+def test_a_serving_members_unit_is_blocked_only_where_the_member_is_stopped(serves, active, expected) -> None:
+    second = node(2, starters=(replace(RECREATING_SUPERVISOR, active=active),), status=status(2, healthy=serves))
+    stage = s.build_stage("fence", "Fence", [[replace(FENCE, node="etcd2")]])
+    hold, fence, release = units(ONE, second).add_unit_steps(
+        [stage], spared=frozenset(), alone=frozenset(), release=True
+    )
+    steps = [*hold.steps, *fence.steps]
+    assert [f"{type(step).__name__} {step.node}" + " blocks" * getattr(step, "blocks", 0) for step in steps] == expected
+    assert ("etcd2" in {step.node for step in hold.steps}) is not serves
+    assert find_unblocked_units(survey(ONE, second), second, steps) == frozenset()
+    assert [step.node for step in release.steps] == ["etcd1", "etcd2"]
 
 
 def test_a_unit_is_stopped_once_in_a_lane() -> None:

@@ -189,6 +189,8 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case s.HoldUnit():
             yield partial(_hold_unit, host, run)
         case s.StopUnit():
+            if step.blocks:
+                yield partial(_hold_unit, host, run)
             yield partial(_stop_unit, world, host, step)
         case s.ReleaseUnit():
             yield partial(_release_unit, world, host)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -217,8 +218,9 @@ class RestoreRun:
         begun = self.env.clock()
         hold_stage = plan.find_stage(HOLD)
         driver = self._build_driver_for_plan(survey, plan)
-        if hold_stage is not None:
-            preparing = plan.stages[: plan.stages.index(hold_stage)]
+        after_preparation = hold_stage or plan.find_stage(RECORD)
+        if after_preparation is not None:  # a unit can recreate its container during the preparation
+            preparing = plan.stages[: plan.stages.index(after_preparation)]
             self.run_stages(driver, replace(plan, stages=preparing), None)
             if not self._left_out.errors:  # a new plan would take those hosts back
                 survey, fresh = self.block_units_and_replan(driver, hold_stage, plan)
@@ -294,33 +296,40 @@ class RestoreRun:
         return path
 
     def block_units_and_replan(
-        self, driver: Driver, hold_stage: s.Stage, plan: RestorePlan
+        self, driver: Driver, hold_stage: s.Stage | None, plan: RestorePlan
     ) -> tuple[Survey, RestorePlan]:
         """Block the units, then survey again and require the same targets. If they differ, the units are unblocked."""
-        with block_units_for_replanning(driver, hold_stage):
+        blocked = hold_stage.steps if hold_stage is not None else ()
+        with nullcontext() if hold_stage is None else block_units_for_replanning(driver, hold_stage):
             survey, fresh = self.planner.survey_and_plan(plan.run, plan.token)
-            if fresh.targets != plan.targets or fresh.find_stage(HOLD) is not None:
+            if fresh.targets != plan.targets or any(step in fresh.steps for step in blocked):
                 raise StoppedPartWay(
-                    _("the plan changed after the units were blocked; nothing was stopped or moved"),
+                    _("the plan changed while the restore was prepared; nothing was stopped or moved"),
                     hint=_("run the same command again"),
                 )
         return survey, fresh
 
     def run_stages(self, driver: Driver, plan: RestorePlan, hold_stage: s.Stage | None) -> None:
-        """Run the remaining stages. If they end before anything was stopped, unblock the units of `hold_stage`."""
+        """Run the remaining stages. If they end before anything was stopped, unblock the units.
+
+        `hold_stage` has been run. The plan has another if a member has stopped serving since.
+        """
+        held = [hold_stage] if hold_stage is not None else []
         try:
             for stage in plan.stages:
                 if stage.name in self._done:
                     continue
                 if any(isinstance(step, (s.StopDependents, s.StopUnit, *TOUCHING)) for step in stage.steps):
-                    hold_stage = None
+                    held = []
+                if stage.name == HOLD:
+                    held.append(stage)
                 if stage.name == "switch":  # the old cluster takes no more snapshots, and the new one deletes none yet
                     self._mark_snapshots_ahead(driver, plan)
                 self._run_stage(driver, plan, stage)
                 self._done.append(stage.name)
-        except (Exception, KeyboardInterrupt):
-            if hold_stage is not None:
-                unblock_held_units(driver, hold_stage)
+        except BaseException:
+            for stage in held:
+                unblock_held_units(driver, stage)
             raise
 
     def _mark_snapshots_ahead(self, driver: Driver, plan: RestorePlan) -> None:

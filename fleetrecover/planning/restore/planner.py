@@ -8,7 +8,7 @@ Invariants:
 - a node's data is replaced only after it is backed up and its new data is staged;
 - every node gets the same bytes, token and member list;
 - no etcd is started while another is still to be stopped;
-- systemd units are held once the data is staged, and released last (see `units`).
+- systemd units are held once the data is staged, a serving member's only as it is stopped, and released last (see `units`).
 """
 
 from __future__ import annotations

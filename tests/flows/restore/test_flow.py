@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ from fleetrecover.flows.leave_out import LeftOut
 from fleetrecover.flows.restore.run import RestoreRun
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.units import HOLD
+from fleetrecover.util.signals import Terminated
 from tests.planning.builders import RECREATING_UNIT, plan_restore, restore_fleet_with_units, stopped_survey
 
 
@@ -92,6 +94,31 @@ def test_only_a_failure_before_the_fence_releases_the_units(fails: str, let_go: 
     with pytest.raises(StoppedPartWay):
         working(then).run_stages(again, then, None)
     assert again.let_go == [], "of an earlier command's hold nothing is known here"
+
+
+def test_sigterm_before_the_fence_releases_the_units() -> None:
+    def terminate(*_: object) -> None:
+        raise Terminated(signal.SIGTERM)
+
+    plan, held, then = held_and_then()
+    surveying, recording = Recorder(), Recorder()
+    run = working(then)
+    run.planner.survey_and_plan = recording.run_stage = terminate
+    with pytest.raises(Terminated):
+        run.block_units_and_replan(surveying, held, plan)
+    with pytest.raises(Terminated):
+        run.run_stages(recording, then, held)
+    assert surveying.let_go == recording.let_go == ["n1", "n2", "n3"]
+
+
+def test_the_unit_of_a_member_that_stops_serving_during_the_preparation_is_held_and_released_too() -> None:
+    plan, _, _ = held_and_then()
+    applier: Any = Recorder("record")
+    run = working(plan)
+    assert run.block_units_and_replan(applier, None, plan) == ("seen", plan)
+    with pytest.raises(StoppedPartWay):
+        run.run_stages(applier, plan, None)
+    assert (applier.stages[-2], applier.let_go) == (HOLD, ["n1", "n2", "n3"])
 
 
 def test_snapshots_are_marked_once_the_old_cluster_is_stopped(monkeypatch) -> None:
