@@ -68,7 +68,7 @@ class _Terminal:
             os.close(self._descriptor)
 
     def _read_line(self) -> str:
-        while not self._closed:
+        while not self._closed and sys.stdin.isatty():  # a hangup takes standard input away
             if select.select([self._descriptor], [], [], limits.WAKE)[0]:
                 return os.fsdecode(os.read(self._descriptor, _LONGEST_LINE)).rstrip("\r\n")
         return ""

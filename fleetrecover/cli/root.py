@@ -24,7 +24,7 @@ from fleetrecover.cli.subcommands import check, drill, history, hosts, init, man
 from fleetrecover.cli.usage import format_usage_error, usage_hint
 from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
 from fleetrecover.language import LANGUAGES, _, current_translator, detect_language, format_text, set_language
-from fleetrecover.util.signals import Terminated, install_signal_handlers
+from fleetrecover.util.signals import Terminated, guard_output, install_signal_handlers
 
 app = typer.Typer(
     name="fleetrecover",
@@ -195,11 +195,12 @@ def run_command_line(argv: Sequence[str]) -> int:
 
         install_help_formatter()
     settings.invoke = _invoke_typer_app
-    with handle_ctrl_c(settings.waits) as interruption:
-        code = _invoke_and_report_errors(words, interruption)
-    for lines in (settings.lines, settings.trace):
-        lines.write("end", exit_code=code)
-        lines.close()
+    with guard_output():
+        with handle_ctrl_c(settings.waits) as interruption:
+            code = _invoke_and_report_errors(words, interruption)
+        for lines in (settings.lines, settings.trace):
+            lines.write("end", exit_code=code)
+            lines.close()
     return code
 
 

@@ -3,25 +3,31 @@
 A dropped login to the workstation, `systemctl stop` or a reboot then leaves no lock on a node and no secret in a file. A
 `scratch_directory` is removed at the latest when the process exits, even if a thread was using it. If the process is
 killed outright, the next one removes it.
+
+Once a run has stopped or blocked anything, a dropped login no longer ends it, because nobody would start etcd again.
 """
 
 from __future__ import annotations
 
 import atexit
+import errno
 import fcntl
 import os
 import shutil
 import signal
+import sys
 import tempfile
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
 from pathlib import Path
 from types import FrameType
+from typing import Any, TextIO, cast
 
 from fleetrecover.language import _
 
 HEEDED = (signal.SIGTERM, signal.SIGHUP)
+_outlives_terminal = threading.Event()
 
 
 class Terminated(BaseException):
@@ -39,13 +45,64 @@ def install_signal_handlers() -> None:
         return
     for number in HEEDED:
         if signal.getsignal(number) is signal.SIG_DFL:
-            signal.signal(number, _raise_terminated)
+            signal.signal(number, _handle_signal)
 
 
-def _raise_terminated(number: int, _frame: FrameType | None) -> None:
+def _handle_signal(number: int, _frame: FrameType | None) -> None:
+    if number == signal.SIGHUP and _outlives_terminal.is_set():
+        _redirect_to_null(sys.stdin)  # a later question then gets no answer, and does not wait for one
+        return
     for each in HEEDED:  # a second signal must not interrupt the cleanup; SIGKILL still works
         signal.signal(each, signal.SIG_IGN)
     raise Terminated(number)
+
+
+def outlive_terminal() -> None:
+    """Go on after SIGHUP, and drop output that nobody reads any more. This lasts, because more `fab` tasks may follow."""
+    _outlives_terminal.set()
+
+
+@contextmanager
+def guard_output() -> Iterator[None]:
+    """Let `outlive_terminal` take effect on stdout and stderr. A write can fail before SIGHUP arrives, or without one."""
+    out, err = _GuardedStream(sys.stdout), _GuardedStream(sys.stderr)
+    with redirect_stdout(cast("TextIO", out)), redirect_stderr(cast("TextIO", err)):
+        yield
+    if _outlives_terminal.is_set():
+        out.flush()  # a failed flush at the exit would change the exit code
+
+
+class _GuardedStream:
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
+
+    def write(self, text: str) -> int:
+        with self._drop_if_reader_is_gone():
+            self._stream.write(text)
+        return len(text)
+
+    def flush(self) -> None:
+        with self._drop_if_reader_is_gone():
+            self._stream.flush()
+
+    @contextmanager
+    def _drop_if_reader_is_gone(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            is_gone = error.errno == errno.EIO or isinstance(error, ConnectionError)  # a terminal, or a pipe
+            if not (is_gone and _outlives_terminal.is_set()):
+                raise
+            _redirect_to_null(self._stream)
+
+
+def _redirect_to_null(stream: TextIO | None) -> None:
+    if stream is not None:  # None if the process was started without it
+        with Path(os.devnull).open("r+b") as null:
+            os.dup2(null.fileno(), stream.fileno())
 
 
 PREFIX = "fleetrecover-scratch-"

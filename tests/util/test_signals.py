@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import os
+import pty
 import signal
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -39,8 +41,9 @@ threading.Thread(target=work, daemon=True).start()
 
 
 @pytest.fixture(autouse=True)
-def _signals() -> Iterator[None]:
-    """Every test leaves the handlers as they were."""
+def _signals(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Every test leaves the handlers as they were. A run in an earlier test may have called `outlive_terminal`."""
+    monkeypatch.setattr(signals, "_outlives_terminal", threading.Event())
     before = {number: signal.getsignal(number) for number in HEEDED}
     for number in HEEDED:
         signal.signal(number, signal.SIG_DFL)
@@ -160,3 +163,58 @@ def test_a_signal_releases_the_node_locks() -> None:
             "still-held",
             "release-hold",
         ]
+
+
+AFTER_THE_FENCE = """
+import os, signal, sys
+from fleetrecover.cli import root
+from fleetrecover.cli.context import print_json, print_message
+from fleetrecover.cli.questions import ask_until_valid_answer
+from fleetrecover.util.signals import outlive_terminal
+
+def work(*_, **__):
+    if sys.argv[1] == "fenced":
+        outlive_terminal()
+    print("ready", flush=True)
+    os.read(int(sys.argv[2]), 1)
+    print_message("progress")
+    is_yes = ask_until_valid_answer("Go on? ", lambda answer: "" if answer == "yes" else "no", print_message)
+    print_json({})
+    return 1 if is_yes else 0
+
+signal.signal(signal.SIGHUP, signal.SIG_DFL)
+root.app = work
+sys.exit(root.run_command_line([]))
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("state", "closes", "number", "code"),
+    [
+        ("fenced", "terminal", signal.SIGHUP, 0),
+        ("fenced", "terminal", None, 0),
+        ("fenced", "pipe", None, 0),
+        ("fenced", None, signal.SIGHUP, 0),
+        ("fenced", None, signal.SIGTERM, 143),
+        ("planning", None, signal.SIGHUP, 129),
+    ],
+)
+def test_after_its_first_stop_a_run_outlives_its_terminal_and_takes_a_question_for_refused(state, closes, number, code):
+    ours, theirs = os.pipe() if closes == "pipe" else pty.openpty()
+    waiting, go_on = os.pipe()
+    argv = [sys.executable, "-c", AFTER_THE_FENCE, state, str(waiting)]
+    stdin = subprocess.DEVNULL if closes == "pipe" else theirs
+    with subprocess.Popen(argv, stdin=stdin, stdout=theirs, stderr=theirs, pass_fds=[waiting]) as process:
+        seen = b""
+        while not seen.endswith(b"\n"):
+            seen += os.read(ours, 100)
+        assert seen.strip() == b"ready"
+        if closes:
+            os.close(ours)
+        if number is not None:
+            process.send_signal(number)
+        os.close(go_on)
+        assert process.wait() == code
+    for descriptor in (theirs, waiting) if closes else (theirs, waiting, ours):
+        os.close(descriptor)
