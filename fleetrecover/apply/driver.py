@@ -26,6 +26,7 @@ from fleetrecover.apply.seed_source import SeedSource
 from fleetrecover.apply.unreachable_hosts import LostHosts, require_hosts_still_dead
 from fleetrecover.cluster.instances import container_with_proper_name, own_container_in_fleet, own_instance_name
 from fleetrecover.cluster.members import quorum
+from fleetrecover.cluster.runs import find_open_run, run_by_id
 from fleetrecover.commands import actions, codes, evidence, probes, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, parse_blocking_action
 from fleetrecover.commands.data_users import parse_data_users
@@ -54,6 +55,7 @@ from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.background import start_in_background
+from fleetrecover.util.signals import outlive_terminal
 
 T = TypeVar("T")
 
@@ -104,6 +106,8 @@ class Driver:
 
         Raises StoppedPartWay if an essential node failed, and Held if another run has taken over any node's lock.
         """
+        if _has_begun_stopping(self.survey, stage):
+            outlive_terminal()
         self.events.stage_begins(stage)
         self.journal.write("stage", name=stage.name, title=stage.title)
         lanes = {
@@ -546,6 +550,15 @@ class Driver:
             stderr=output,
             hint=_failed_script_advice(step, result.exit_code, output),
         )
+
+
+def _has_begun_stopping(survey: Survey, stage: s.Stage) -> bool:
+    """Return whether the stage stops or blocks anything, or resumes a run or an undo that has."""
+    stopping = (s.HoldUnit, s.StopUnit, s.StopDependents, s.Fence, s.RemoveOurs, s.RemoveMember)
+    if any(isinstance(step, (*stopping, s.PutDataBack, s.PutContainerBack, s.ReleaseUnit)) for step in stage.steps):
+        return True
+    resumed = find_open_run(survey)
+    return resumed is not None and not run_by_id(survey, resumed.run).has_only_prepared
 
 
 def _failed_script_advice(step: s.Step, exit_code: int, output: str) -> str | None:

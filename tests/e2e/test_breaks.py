@@ -257,11 +257,11 @@ def test_a_reachable_host_with_the_latest_wal_cannot_be_declared_dead(fleet: Fle
     assert_brought_back(lab, tool, keys)
 
 
-def test_a_recovery_resumes_after_its_terminal_was_closed(fleet: Fleet) -> None:
+def test_a_recovery_resumes_after_ctrl_c_and_signals(fleet: Fleet) -> None:
     """Ctrl-C says what was being done and what to type; the same command goes on."""
     lab, tool = fleet()
     keys = lose_two(lab)
-    for signal, code in ((2, 130), (1, 129), (9, -9)):
+    for signal, code in ((2, 130), (15, 143), (9, -9)):
         running = tool.start("recover", "--yes", lab.name)
         assert running.stderr is not None
         for line in running.stderr:

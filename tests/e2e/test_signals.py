@@ -1,0 +1,84 @@
+"""A closed terminal and a killed run leave no member stopped, and no serving member unable to restart."""
+
+import json
+import os
+import pty
+import subprocess
+
+import pytest
+
+from fleetrecover.commands.units import blocking_drop_in_path
+from fleetrecover.lab import systemd
+from fleetrecover.lab.system import wait_until
+from tests.e2e.snapshots import restored, saved
+from tests.e2e.tool import STARTED, query_leader
+from tests.harness.shapes import MAKES, manage, unmanage
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+PAUSE_AT_RELOAD = """#!/bin/sh
+if [ "$1" = daemon-reload ]; then
+  : >/run/reloading
+  until [ -e /run/go-on ]; do sleep 0.1; done
+fi
+exec sh /run/systemctl "$@"
+"""
+
+
+def test_a_restore_goes_on_to_its_end_when_the_terminal_closes_at_the_fence(fleet, tmp_path):
+    lab, tool = fleet(3)
+    written = lab.client().fill("/before/", 50)
+    saved(tool, "one")
+    ours, theirs = pty.openpty()
+    events, events_out = os.pipe()
+    words = ["--events", str(events_out), "snapshot", "restore", "one", "--replace-living", "--yes", lab.name]
+    argv = ["env", "--default-signal=HUP", "setsid", "--ctty", *tool.argv(*words)]
+    process = subprocess.Popen(
+        argv, env=tool.environment, stdin=theirs, stdout=theirs, stderr=theirs, pass_fds=[events_out]
+    )
+    STARTED.append(process)
+    os.close(theirs)
+    os.close(events_out)
+    with os.fdopen(events) as lines:
+        assert any(json.loads(line).get("step") == "Fence" for line in lines)
+        os.close(ours)
+        assert json.loads(list(lines)[-1])["exit_code"] == 0
+    assert process.wait() == 0
+    assert all(lab.client().verify(written, host.name).is_intact for host in lab.hosts)
+    assert tool.run("verify").code == 0
+
+
+@pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
+def test_a_restore_that_is_killed_while_it_blocks_units_leaves_no_serving_member_blocked(fleet, request):
+    """The followers' nodes finish their stop alone. The leader's turn has not come, so its unit can still restart."""
+    lab, tool = fleet(3, "3.5.30")
+    request.addfinalizer(lambda: unmanage(lab))
+    manage(lab, MAKES)
+    saved(tool, "one")
+    later = lab.client().fill("/later/", 50)
+    leader = query_leader(lab)
+    followers = [host.name for host in lab.hosts if host.name != leader]
+    for name in followers:
+        lab.shell(name, "mv /usr/local/bin/systemctl /run/systemctl")
+        lab.write(name, "/usr/local/bin/systemctl", PAUSE_AT_RELOAD.encode(), "755")
+
+    def holds(hosts, check):
+        return all(lab.exec(name, ["sh", "-c", check]).returncode == 0 for name in hosts)
+
+    running = tool.start("snapshot", "restore", "one", "--replace-living", "--yes", lab.name)
+    wait_until(lambda: holds(followers, "test -e /run/reloading"), "the drop-ins", timeout=240)
+    running.kill()
+    running.communicate()
+    for name in followers:
+        lab.shell(name, "touch /run/go-on")
+    wait_until(lambda: holds(followers, "! systemctl is-active etcd.service"), "the followers' units to stop")
+    assert holds([leader], f"test ! -e {blocking_drop_in_path('etcd.service')} && systemctl restart etcd.service")
+    wait_until(lambda: holds([leader], "docker exec etcd etcdctl version"), "the leader's new container")
+
+    run = restored(tool, lab, "one", "--replace-living")["run"]
+    assert lab.client().count("/later/") == 0
+    undone = tool.run("undo", run, "--yes", lab.name, "--json")
+    assert undone.code == 0, undone.err
+    lab.wait_healthy()
+    assert lab.client().verify(later, leader).is_intact
+    assert holds([leader, *followers], f"test ! -e {blocking_drop_in_path('etcd.service')}")
