@@ -25,6 +25,7 @@ class SnapshotSeen:
     taken: float | None = None
     whole: bool = False
     late: str = ""
+    named: float | None = field(default=None, kw_only=True)  # the time in its name, if `taken` is its file's
     is_scheduled: bool = field(default=False, kw_only=True)
     is_rolling_left_stopped: bool = field(default=False, kw_only=True)  # a run stopped RKE's snapshot container
 

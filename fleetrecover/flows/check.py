@@ -31,7 +31,15 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import without_unreachable_hosts
-from fleetrecover.snapshots.catalogue import S3, Catalogue, SnapshotCopy, SnapshotState, describe_listing_problems
+from fleetrecover.snapshots.catalogue import (
+    S3,
+    Catalogue,
+    Order,
+    SnapshotCopy,
+    SnapshotState,
+    describe_listing_problems,
+    parse_time_in_name,
+)
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
 from fleetrecover.snapshots.newest import sort_newest_first
 from fleetrecover.snapshots.reach import probe_history_reach
@@ -147,15 +155,23 @@ def _is_being_written(survey: Survey, file: SnapshotCopy) -> bool:
 
 
 def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[str, SnapshotSeen]:
-    """Return this cluster's latest snapshot on each host and in the bucket."""
+    """Return this cluster's latest snapshot on each host and in the bucket, by the files' times."""
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files = [file for file in files if not _is_being_written(survey, file)]
     latest = {}
-    for file in reversed(sort_newest_first(files, furthest_ahead_clock_time(survey))):
-        taken = file.time.timestamp()
+    for file in reversed(sort_newest_first(files, furthest_ahead_clock_time(survey), Order.BY_FILE)):
+        written = file.time_in(Order.BY_FILE)
+        taken = written.timestamp()
         if file.is_in_bucket:  # the server's clock limits what a wrong clock has put into the name
             taken = min(taken, file.mtime)
-        latest[file.location] = SnapshotSeen(file.location, file.name, taken, file.state is SnapshotState.WHOLE)
+        named = max(file.time, parse_time_in_name(file.name) or file.time)  # `time` hides a date in the future
+        latest[file.location] = SnapshotSeen(
+            file.location,
+            file.name,
+            taken,
+            file.state is SnapshotState.WHOLE,
+            named=None if named == written else named.timestamp(),
+        )
     return latest
 
 

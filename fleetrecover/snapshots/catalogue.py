@@ -7,11 +7,12 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta, timezone
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 from functools import lru_cache
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.bumps import count_revisions_since
+from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.commands.snapshots import CLOCK_SKEW, MAX_FILES
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import SNAPSHOT_INSTEAD
@@ -43,10 +44,27 @@ _UNIX = re.compile(r"-(1\d{9})(\.zip)?$")
 """The Unix time at the end of a K3s or RKE2 snapshot's name."""
 _RANCHER_WORD = re.compile(r"^(c-[a-z0-9]+-[rm])[ls]?-[a-z0-9]+")
 """Rancher's names begin with the cluster's ID, `r` for recurring or `m` for manual, the storage, and a random word."""
+_RFC_3339 = r"\d{4}-\d\d-\d\dT\d\d[:_.-]\d\d[:_.-]\d\d(?:\.\d+)?(?:Z|[+-]\d\d[:_.-]?\d\d)"
+_EXACT_NAME = re.compile(
+    rf"{_RFC_3339}_etcd"  # RKE's timer
+    rf"|(?:rke_etcd_snapshot_|{PREFIX}|c-[a-z0-9]+-[rm][ls]?-[a-z0-9]+_){_RFC_3339}"  # RKE, our schedule, Rancher
+    r"|[^-]+-.+-1\d{9}"  # k3s and RKE2: a prefix, the node, and the Unix time
+)
+"""The names whose time is known to be the snapshot's. In any other name, a date may be a cluster's or a local one."""
 _LATEST = "latest"
 _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
+AHEAD = timedelta(seconds=CLOCK_SKEW)
+"""The clock skew that is tolerated between the nodes and the workstation."""
+_END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
+
+
+class Order(Enum):
+    """The two witnesses of a snapshot's age. Neither decides alone: a name's date may be fixed, and a file may be a copy."""
+
+    BY_NAME = auto()
+    BY_FILE = auto()
 
 
 class SnapshotState(StrEnum):
@@ -104,6 +122,12 @@ class SnapshotCopy:
         """The time that its name gives, else the file's modification time."""
         return date_by_name(self.name, self.mtime) or datetime.fromtimestamp(self.mtime, UTC)
 
+    def time_in(self, order: Order) -> datetime:
+        """Return its time by one witness. Both give the time in an exact name, and the file's for a name without a date."""
+        if order is Order.BY_NAME or _has_exact_time(self.name):
+            return self.time
+        return datetime.fromtimestamp(self.mtime, UTC)
+
 
 @dataclass(frozen=True)
 class RestoreLoss:
@@ -139,7 +163,11 @@ class SnapshotRow:
     @property
     def time(self) -> datetime:
         """The earliest time of any copy, since a copy is newer than its original."""
-        return min(file.time for file in self.files)
+        return self.time_in(Order.BY_NAME)
+
+    def time_in(self, order: Order) -> datetime:
+        """Return the earliest time of any copy by one witness."""
+        return min(file.time_in(order) for file in self.files)
 
     @property
     def state(self) -> SnapshotState:
@@ -170,12 +198,13 @@ class LatestData:
 
 @dataclass(frozen=True)
 class Catalogue:
-    """All rows, newest first. `problems` are the nodes that could not be listed, each with the reason."""
+    """All rows, newest first by name. `problems` are the nodes that could not be listed, each with the reason."""
 
     rows: tuple[SnapshotRow, ...]
     best: LatestData | None
     problems: tuple[tuple[str, str], ...] = ()
     cut: tuple[str, ...] = field(default=(), kw_only=True)  # the nodes of which only the newest files are listed
+    now: datetime = field(default=_END_OF_TIME, kw_only=True)  # a later time is a wrong clock's
 
     @property
     def newest_intact(self) -> SnapshotRow | None:
@@ -256,9 +285,9 @@ def date_by_name(name: str, mtime: float) -> datetime | None:
     return named.start
 
 
-def _has_time_without_zone(name: str) -> bool:
-    named = _read_name(name)
-    return named is not None and not named.has_zone
+@lru_cache(maxsize=4 * MAX_FILES)
+def _has_exact_time(name: str) -> bool:
+    return _EXACT_NAME.fullmatch(strip_archive_suffix(name)) is not None
 
 
 def series_of_name(name: str) -> str:
@@ -280,31 +309,21 @@ def is_series_of_one_cluster(name: str) -> bool:
     return bool(_RANCHER_WORD.match(name) or (name.startswith(K3S_PREFIX) and _UNIX.search(name)))
 
 
-def latest_possible_time(file: SnapshotCopy) -> datetime:
-    """Return the latest moment at which a snapshot can have been taken. A time without a zone may be west of UTC."""
-    named = _read_name(file.name)
-    if named is None or named.has_zone:
-        return file.time
-    return min(datetime.fromtimestamp(file.mtime, UTC), named.start + named.span + _FURTHEST_WEST)
+def find_newest_in_order(
+    rows: Iterable[SnapshotRow], now: datetime, order: Order, states: Sequence[SnapshotState] = (SnapshotState.WHOLE,)
+) -> SnapshotRow | None:
+    """Return this cluster's newest snapshot in one of `states`, by one witness."""
+    own = [row for row in rows if row.state in states and not row.is_from_other_cluster]
+    return max(own, key=age_sort_key(now, order), default=None)
 
 
-def _is_newer_despite_name(row: SnapshotRow, other: SnapshotRow) -> bool:
-    """Return whether `row` only looks older than `other`, because its name has a local time west of UTC."""
-    file = row.first_copy
-    if not _has_time_without_zone(file.name) or row.time > other.time:
-        return False
-    at_the_latest = min(latest_possible_time(file), row.time + _FURTHEST_WEST)
-    # A copy of an old snapshot has a late file too, so the revision decides.
-    return at_the_latest >= other.time and (file.revision or 0) > (other.first_copy.revision or 0)
+def _find_newest_intact(rows: Sequence[SnapshotRow], now: datetime) -> SnapshotRow | None:
+    """Return this cluster's newest intact snapshot. Where the witnesses differ, the higher revision decides.
 
-
-def _find_newest_intact(rows: Sequence[SnapshotRow]) -> SnapshotRow | None:
-    """Return this cluster's newest intact snapshot. The rows are sorted by time, latest first."""
-    intact = [row for row in rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
-    if not intact:
-        return None
-    newer = [row for row in intact if _is_newer_despite_name(row, intact[0])]
-    return max(newer, key=lambda row: row.first_copy.revision or 0, default=intact[0])
+    Only these two are compared, because after a restore an old snapshot can have the highest revision of all.
+    """
+    candidates = [row for order in Order if (row := find_newest_in_order(rows, now, order))]
+    return max(candidates, key=lambda row: row.first_copy.revision or 0, default=None)
 
 
 def describe_cut_listing(nodes: Sequence[str]) -> str:
@@ -316,13 +335,20 @@ def describe_cut_listing(nodes: Sequence[str]) -> str:
     )
 
 
-def age_sort_key(now: datetime) -> Callable[[SnapshotRow], tuple[bool, datetime, str]]:
-    """Return the sort key for oldest first, and then by name. A time in the future is a wrong clock's, and sorts as oldest."""
-    return lambda row: (row.time <= now + AHEAD, row.time, row.first_copy.name)
+def age_sort_key(
+    now: datetime, order: Order = Order.BY_NAME
+) -> Callable[[SnapshotRow], tuple[bool, datetime, datetime, str]]:
+    """Return the sort key for oldest first. The other witness breaks ties, and then the name.
 
+    A time in the future is a wrong clock's, and sorts as oldest.
+    """
+    other = Order.BY_FILE if order is Order.BY_NAME else Order.BY_NAME
 
-AHEAD = timedelta(seconds=CLOCK_SKEW)
-"""The clock skew that is tolerated between the nodes and the workstation."""
+    def key(row: SnapshotRow) -> tuple[bool, datetime, datetime, str]:
+        time = row.time_in(order)
+        return time <= now + AHEAD, time, row.time_in(other), row.first_copy.name
+
+    return key
 
 
 def make_catalogue(
@@ -336,11 +362,11 @@ def make_catalogue(
     for number, file in enumerate(files):
         key = (file.identity, file.state) if file.identity else number
         groups.setdefault(key, []).append(file)
-    age = age_sort_key(now or datetime.max.replace(tzinfo=UTC) - AHEAD)
-    rows = sorted((SnapshotRow(tuple(group)) for group in groups.values()), key=age, reverse=True)
-    newest = _find_newest_intact(rows)
+    now = now or _END_OF_TIME
+    rows = sorted((SnapshotRow(tuple(group)) for group in groups.values()), key=age_sort_key(now), reverse=True)
+    newest = _find_newest_intact(rows, now)
     done = tuple(SnapshotRow(row.files, row is newest, estimate_restore_loss(row, best)) for row in rows)
-    return Catalogue(done, best, tuple(problems))
+    return Catalogue(done, best, tuple(problems), now=now)
 
 
 def estimate_restore_loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
@@ -378,18 +404,33 @@ def select_snapshot(catalogue: Catalogue, wanted: str) -> SnapshotRow:
         )
         or (len(name) >= 8 and row.first_copy.identity.startswith(name))
     ]
-    if not matching and wanted == _LATEST:
-        candidates = (SnapshotState.WHOLE, SnapshotState.NOT_READ)
-        newest = next(
-            (row for row in catalogue.rows if row.state in candidates and not row.is_from_other_cluster), None
-        )
-        if newest is not None and newest.state is SnapshotState.WHOLE:
-            newest = _find_newest_intact(catalogue.rows)
-        matching = [row for row in catalogue.rows if newest is not None and row.names[0] == newest.names[0]]
+    if not matching and wanted == _LATEST and (latest := _select_latest(catalogue)) is not None:
+        return latest
     if not matching:
         raise InputError(
             _("there is no snapshot called {name}", name=wanted), hint=_suggest_similar_names(catalogue, name)
         )
+    return _select_best_copy(matching, wanted)
+
+
+def _select_latest(catalogue: Catalogue) -> SnapshotRow | None:
+    """Return the latest snapshot, or a row that has to be read before the latest is known."""
+    states = (SnapshotState.WHOLE, SnapshotState.NOT_READ)
+    candidates = []
+    for order in Order:
+        newest = find_newest_in_order(catalogue.rows, catalogue.now, order, states)
+        if newest is None:
+            return None
+        namesakes = [row for row in catalogue.rows if row.names[0] == newest.names[0]]
+        candidate = _select_best_copy(namesakes, _LATEST)
+        if candidate.state is SnapshotState.NOT_READ:
+            return candidate
+        candidates.append(candidate)
+    return max(candidates, key=lambda row: row.first_copy.revision or 0)
+
+
+def _select_best_copy(matching: Sequence[SnapshotRow], wanted: str) -> SnapshotRow:
+    """Return the row with the most data among those of one name. Raises Refused if all are damaged."""
     usable = (SnapshotState.WHOLE, SnapshotState.NOT_READ, SnapshotState.UNCHECKED)  # the last two are checked later
     whole = next((rows for state in usable if (rows := [row for row in matching if row.state is state])), None)
     if not whole:
@@ -528,7 +569,7 @@ def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Find
     if not log_readable:
         if (newer := _newer_database_finding(row, catalogue.best)) is not None:
             return newer
-        latest = whole[0]  # the rows are sorted newest first
+        latest = catalogue.newest_intact or row
         if latest.first_copy.revision == row.first_copy.revision:
             return RESTORE_INSTEAD.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
         command = Rerun(("snapshot", "restore", latest.names[0]))

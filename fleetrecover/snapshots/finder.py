@@ -23,10 +23,13 @@ from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot
 from fleetrecover.snapshots.catalogue import (
     S3,
     Catalogue,
+    Order,
     SnapshotCopy,
     SnapshotRow,
     SnapshotState,
+    age_sort_key,
     describe_listing_problems,
+    find_newest_in_order,
     make_catalogue,
     parse_time_in_name,
     select_snapshot,
@@ -149,7 +152,7 @@ class SnapshotFinder:
             file = row.first_copy
             if row.state not in (SnapshotState.DAMAGED, SnapshotState.UNREADABLE) or row.is_from_other_cluster:
                 continue
-            is_later = wanted == "latest" and row.time > chosen.time
+            is_later = wanted == "latest" and any(row.time_in(order) > chosen.time_in(order) for order in Order)
             if is_later:
                 is_better = file.is_snapshot or series_of_name(file.name) == series
             else:
@@ -240,8 +243,7 @@ class SnapshotFinder:
                 hint=_("run the same command again"),
             )
         files = [file for row in (*opened.rows, *found.rows) for file in row.files if file not in due]
-        now = furthest_ahead_clock_time(self.survey) if self.survey is not None else None
-        return replace(found, rows=make_catalogue(files, now=now).rows)
+        return replace(found, rows=make_catalogue(files, now=found.now).rows)
 
 
 def _unopened_node_files(found: Catalogue) -> list[SnapshotCopy]:
@@ -250,10 +252,15 @@ def _unopened_node_files(found: Catalogue) -> list[SnapshotCopy]:
 
 def _next_possible_original(found: Catalogue) -> SnapshotCopy | None:
     """Return the newest unopened file, if the latest snapshot may be or is a copy of an older one, whose time then counts."""
-    newest, file = found.newest_intact, next(iter(_unopened_node_files(found)), None)
-    if newest is None or file is None:
-        return None
-    return file if file.time >= newest.time or not any(map(parse_time_in_name, newest.names)) else None
+    unopened = [SnapshotRow((file,)) for file in _unopened_node_files(found)]
+    for order in Order:
+        newest, age = find_newest_in_order(found.rows, found.now, order), age_sort_key(found.now, order)
+        if newest is None or not unopened:
+            return None
+        row = max(unopened, key=age)
+        if age(row) >= age(newest) or not any(map(parse_time_in_name, newest.names)):
+            return row.first_copy
+    return None
 
 
 def _has_identity(found: Catalogue, identity: str | None) -> bool:

@@ -8,7 +8,7 @@ its maker may overwrite it in place.
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
@@ -26,7 +26,7 @@ from fleetrecover.model import Host, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import probe_hosts
-from fleetrecover.snapshots.catalogue import SnapshotCopy, has_time_of_day
+from fleetrecover.snapshots.catalogue import Order, SnapshotCopy, has_time_of_day
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
@@ -78,15 +78,15 @@ def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache
     return join_paragraphs(lines)
 
 
-def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, host: Host) -> Iterator[SnapshotCopy]:
-    """Yield a host's marked snapshots that are ahead, newest first. Raises StoreError, RemoteError."""
+def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, host: Host) -> list[SnapshotCopy]:
+    """Return a host's marked snapshots that are ahead, the highest revision first. Raises StoreError, RemoteError."""
     snapshots = survey.fleet.etcd.snapshots
     marks: dict[str, list[LostRevisions]] = {}
     for name, lost in NodeReader(host, transport).read(read_snapshot_marks(SchedulePaths(snapshots))):
         if not name.startswith(PREFIX):  # the schedule reads the marks
             marks.setdefault(name, []).append(lost)
     if not marks:
-        return
+        return []
     # Only the revision matters, so no file is verified.
     store = HostStore(
         host, transport, snapshots, cache=cache, above=ANY_REVISION, now=furthest_ahead_clock_time(survey)
@@ -100,8 +100,18 @@ def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, h
         and not file.is_kept
         and (file.size, file.mtime, _link_name(file.name, file.mtime)) not in linked
     )
+    ahead: dict[str, SnapshotCopy] = {}
+    for order in Order:
+        opened = store.open_newest(replace(listed, files=unkept), len(unkept), [order])
+        ahead |= {file.path: file for file in _take_while_ahead(survey, opened, marks)}
+    return sorted(ahead.values(), key=lambda file: file.revision or 0, reverse=True)
+
+
+def _take_while_ahead(
+    survey: Survey, newest_first: Iterable[SnapshotCopy], marks: Mapping[str, Sequence[LostRevisions]]
+) -> Iterator[SnapshotCopy]:
     behind = 0
-    for file in store.open_newest(replace(listed, files=unkept), len(unkept)):
+    for file in newest_first:
         if file.revision is None or are_members_unknown(survey, file.members):
             continue
         if any(file.revision in lost for lost in marks[file.name]):

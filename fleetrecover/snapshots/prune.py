@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from itertools import combinations, pairwise
 
 from fleetrecover.checks.snapshots import OLDEST, RANCHER_SERIES, RKE_SERIES
@@ -24,11 +24,11 @@ from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import (
     K3S_PREFIX,
     Catalogue,
+    Order,
     SnapshotCopy,
     SnapshotRow,
     SnapshotState,
     age_sort_key,
-    has_time_of_day,
     is_series_of_one_cluster,
     make_catalogue,
     parse_time_in_name,
@@ -91,6 +91,7 @@ def select_expired_snapshots(
 ) -> Pruning:
     """Select the intact snapshots beyond a series' `retain_count` latest points in time and older than `retain_seconds`.
 
+    A snapshot has to be expired in both orders, because neither a name's date nor a file's time is proof of its age.
     Damaged snapshots, other clusters' and the latest are always kept. So is a snapshot that `marks` or the live `revision`
     show to be ahead of the cluster, because it may be the only copy of that data. For `period`, see
     `group_by_point_in_time`. The rows in `spared` are left to their maker's retention.
@@ -101,19 +102,16 @@ def select_expired_snapshots(
     # Only the operator deletes what a run has kept. It need not be ahead any more, as after an undo.
     kept_by_runs = {row for row in intact if row not in lost and any(file.is_kept for file in row.files)}
     retained |= kept_by_runs
-    for key, series in _group_by_series(intact).items():
-        # max(1, keep): the latest point in time is never deleted.
-        for point in group_by_point_in_time(series, period, now)[: max(1, retain_count)]:
-            retained.update(point)
-        retained.update(_select_latest_by_file_time(series, max(1, retain_count)))
-        if key != _OURS:  # the schedule's interval is known, so its points in time are exact
-            retained.update(_select_latest_of_each_host(series, max(1, retain_count), now))
+    for order in Order:
+        retained |= _select_latest_of_each_series(intact, max(1, retain_count), period, now, order)
     # A wrong clock or a local time can make the snapshot with the latest data look old.
     current = [row for row in intact if row not in lost and row not in kept_by_runs]
     if current:
         retained.add(max(current, key=lambda row: (_revision_of(row), row in retained)))
-    old = now - timedelta(seconds=retain_seconds)
-    old_ones = [row for row in intact if row not in retained and (not retain_seconds or _time_for_retention(row) < old)]
+    if retain_seconds:
+        old = now - timedelta(seconds=retain_seconds)
+        retained.update(row for row in intact if any(row.time_in(order) >= old for order in Order))
+    old_ones = [row for row in intact if row not in retained]
     ahead = tuple(row for row in old_ones if row in lost)
     left = tuple(row for row in old_ones if row not in lost and row in spared)
     gone = [row for row in old_ones if row not in lost and row not in spared]
@@ -133,32 +131,28 @@ def _is_ahead(row: SnapshotRow, revision: int | None, marks: Marks) -> bool:
     return (subtract_guessed_bumps(behind) if marks is _NO_MARKS else behind) < 0
 
 
-def _has_only_a_date(row: SnapshotRow) -> bool:
-    return any(parse_time_in_name(name) and not has_time_of_day(name) for name in row.names)
+def _select_latest_of_each_series(
+    rows: Sequence[SnapshotRow], count: int, period: int, now: datetime, order: Order
+) -> set[SnapshotRow]:
+    latest: set[SnapshotRow] = set()
+    for key, series in _group_by_series(rows).items():
+        for point in group_by_point_in_time(series, period, now, order)[:count]:
+            latest.update(point)
+        if key != _OURS:  # the schedule's interval is known, so its points in time are exact
+            latest.update(_select_latest_of_each_host(series, count, now, order))
+    return latest
 
 
-def _time_for_retention(row: SnapshotRow) -> datetime:
-    """Return the time by which a snapshot expires. A date alone may be a cluster's or an upgrade's, so the file's time counts."""
-    if _has_only_a_date(row):
-        return datetime.fromtimestamp(min(file.mtime for file in row.files), UTC)
-    return row.time
-
-
-def _select_latest_by_file_time(series: Sequence[SnapshotRow], count: int) -> list[SnapshotRow]:
-    """Return the rows of the `count` names that were written last, among those with only a date."""
-    dated = sorted(filter(_has_only_a_date, series), key=lambda row: (_time_for_retention(row), row.names))
-    latest = list(dict.fromkeys(row.names[0] for row in reversed(dated)))[:count]
-    return [row for row in dated if row.names[0] in latest]
-
-
-def _select_latest_of_each_host(series: Sequence[SnapshotRow], count: int, now: datetime) -> list[SnapshotRow]:
+def _select_latest_of_each_host(
+    series: Sequence[SnapshotRow], count: int, now: datetime, order: Order
+) -> list[SnapshotRow]:
     """Return each host's latest rows if the names differ by host, as those of RKE's timers, k3s and cron jobs do.
 
     A reboot shifts a host's timer by hours, so the times do not show which snapshots are one round.
     """
     rows: dict[str, list[SnapshotRow]] = {}
     names: dict[str, set[str]] = {}
-    for row in sorted(series, key=age_sort_key(now), reverse=True):
+    for row in sorted(series, key=age_sort_key(now, order), reverse=True):
         for host in {file.node for file in row.files if file.node}:
             rows.setdefault(host, []).append(row)
             names.setdefault(host, set()).update(file.name for file in row.files if file.node == host)
@@ -219,7 +213,9 @@ def has_generated_name(row: SnapshotRow) -> bool:
     return all(_generated_series(name) for name in row.names)
 
 
-def group_by_point_in_time(rows: Iterable[SnapshotRow], period: int, now: datetime) -> list[list[SnapshotRow]]:
+def group_by_point_in_time(
+    rows: Iterable[SnapshotRow], period: int, now: datetime, order: Order = Order.BY_NAME
+) -> list[list[SnapshotRow]]:
     """Group the rows by point in time, latest first. Rows dated after `now` come last.
 
     Rancher uses one name on every node, so rows that share a name are one point. fleetrecover's schedule names a snapshot
@@ -227,7 +223,7 @@ def group_by_point_in_time(rows: Iterable[SnapshotRow], period: int, now: dateti
     interval in seconds, counts as one point.
     """
     points: list[list[SnapshotRow]] = []
-    for row in sorted(rows, key=age_sort_key(now), reverse=True):
+    for row in sorted(rows, key=age_sort_key(now, order), reverse=True):
         point = next((point for point in points if _belongs_to_point_in_time(row, point, period)), None)
         if point is None:
             points.append([row])

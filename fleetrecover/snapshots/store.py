@@ -6,7 +6,7 @@ import json
 import posixpath
 import shutil
 import threading
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -25,7 +25,7 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
-from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, Order, SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.snapshots.inspection import (
     inspect_bare_snapshot,
     inspect_node_snapshot,
@@ -192,7 +192,7 @@ class LocalStore:
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
         paths = [path for path in sorted(self.directory.iterdir()) if is_snapshot_name(path.name) and path.is_file()]
-        files, inspect = map(_stat_local_snapshot, paths), partial(fetch_and_inspect, self)
+        files, inspect = list(map(_stat_local_snapshot, paths)), partial(fetch_and_inspect, self)
         if newest is None:
             return list(map(inspect, files))
         return list(open_newest_snapshots(files, datetime.now(UTC), inspect, newest))
@@ -347,16 +347,19 @@ class HostStore:
                 found += [self._inspect_file(reader, file) for file in files[start : start + step]]
         return found
 
-    def open_newest(self, directory: commands.SnapshotDirectory, count: int) -> Iterator[SnapshotCopy]:
+    def open_newest(
+        self, directory: commands.SnapshotDirectory, count: int, orders: Iterable[Order] = Order
+    ) -> Iterator[SnapshotCopy]:
         """Inspect the directory's files as `open_newest_snapshots` does, while the caller asks for more."""
         reader = NodeReader(self.host, self.transport)
         now = max(self.now or datetime.now(UTC), datetime.fromtimestamp(clamp_timestamp(directory.clock), UTC))
         originals = {(file.size, file.mtime) for file in directory.files if not file.is_kept}
         distinct = [file for file in directory.files if not (file.is_kept and (file.size, file.mtime) in originals)]
         by_path = {file.path: file for file in distinct}
-        ranked = sort_newest_first(map(self._unopened_row, distinct), now)
-        if self.above is not None:
-            ranked = ranked[: count + _HEADS]  # a directory full of other files must not delay a recovery from a WAL
+        # A directory full of other files must not delay a recovery from a WAL.
+        depth = None if self.above is None else count + _HEADS
+        rows = [self._unopened_row(file) for file in distinct]
+        ranked = list(dict.fromkeys(row for order in Order for row in sort_newest_first(rows, now, order)[:depth]))
         places = {row.path: place for place, row in enumerate(ranked)}
         useless: list[SnapshotCopy] = []
 
@@ -374,7 +377,7 @@ class HostStore:
                 useless.append(opened)
             return opened
 
-        return open_newest_snapshots(ranked, now, open_file, count)
+        return open_newest_snapshots(ranked, now, open_file, count, orders=orders)
 
     def _show_count(self, done: int, files: Sequence[commands.SnapshotFile], step: int) -> AbstractContextManager[None]:
         if not isinstance(self.transport, ReportingTransport) or not self.inspects or self.only:

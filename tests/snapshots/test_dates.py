@@ -1,4 +1,4 @@
-"""A snapshot is dated by the name that a person's job gives it, and a date alone never makes retention delete a new file."""
+"""A snapshot is dated by the name that a person's job gives it, but that date alone neither chooses nor deletes it."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotState,
     date_by_name,
     has_time_of_day,
-    latest_possible_time,
     make_catalogue,
     parse_time_in_name,
+    select_snapshot,
 )
 from fleetrecover.snapshots.prune import select_expired_snapshots
 
@@ -69,8 +69,33 @@ def test_the_time_of_the_file_counts_within_the_period_of_its_name(name, written
     assert date_by_name(name, at(written).timestamp()) == at(taken)
 
 
-def test_a_copy_with_only_a_date_can_be_from_the_end_of_that_day_west_of_utc():
-    assert latest_possible_time(file("20270104.db", "20T00:00")) == at("05T12:00")
+@pytest.mark.parametrize(
+    ("name", "is_exact"),
+    [
+        ("2027-01-{}T02:00:00Z_etcd.zip", True),
+        ("rke_etcd_snapshot_2027-01-{}T02:00:00+01:00.zip", True),
+        ("c-f8r2m-ml-x7k2p_2027-01-{}T02-00-00Z.zip", True),
+        ("fleetrecover-r_2027-01-{}T02:00:00Z", True),
+        ("etcd-snapshot-cp1-17990000{}.zip", True),
+        ("nightly_2027-01-{}T02:00:00Z.zip", False),
+        ("2027-01-{}T02:00:00_etcd.zip", False),
+        ("ticket-17990000{}", False),
+    ],
+)
+def test_only_an_exact_name_outranks_both_the_files_time_and_the_revision(name, is_exact):
+    earlier, later = file(name.format(11), "19T00:00", revision=9), file(name.format(12), "12T02:00", revision=5)
+    catalogue = make_catalogue([earlier, later], now=at("20T00:00"))
+    assert select_snapshot(catalogue, "latest") is catalogue.newest_intact
+    assert catalogue.newest_intact.first_copy == (later if is_exact else earlier)
+    assert expired([earlier, later, file(name.format(13), "13T02:00", revision=10)], 1) == [
+        each.name for each in (earlier, later) if is_exact or each is later
+    ]
+
+
+def test_a_higher_revision_does_not_count_unless_a_witness_calls_it_the_newest():
+    """After a restore without a raise, the snapshots from before it have the highest revisions."""
+    given_up, latest = file("etcd-20270111.db", "11T02:00", revision=900), file("etcd-20270112.db", "12T02:00")
+    assert select_snapshot(make_catalogue([given_up, latest]), "latest").first_copy == latest
 
 
 @pytest.mark.parametrize("form", ["etcd-202701{:02}.db", "etcd-{:02}.db"])
@@ -93,9 +118,20 @@ def test_retention_keeps_the_latest_by_date_and_by_the_time_of_the_file():
     assert expired([*daily, overwritten], 1, days=6) == [each.name for each in daily[:3]]
 
 
-def test_a_name_with_a_time_of_day_expires_by_that_time_although_its_file_is_new():
-    files = [file(f"etcd-202701{day}-0200.db", f"19T0{20 - day}:00", revision=day) for day in (11, 12, 13)]
-    assert expired(files, 1, days=6) == [each.name for each in files[:2]]
+def test_a_copy_expires_only_once_its_file_is_old_too():
+    files = [file(f"etcd-202701{day}-0200.db", f"18T0{20 - day}:00", revision=day) for day in (11, 12, 13)]
+    assert expired(files, 1, days=6) == []
+    assert expired(files, 1, days=1) == [files[1].name]
+
+
+def test_a_local_time_west_of_utc_does_not_age_a_snapshot():
+    files = [file(f"etcd-20270119{hour - 8:02}00.db", f"19T{hour:02}:00", revision=hour) for hour in (10, 13, 16, 19)]
+    assert expired(files, 1, days=0.5) == [files[0].name]
+
+
+def test_a_counter_that_looks_like_a_time_of_day_does_not_expire_the_newest():
+    files = [file(f"k8s-20240115-00{count}.db", f"{count - 45}T02:00", revision=count) for count in range(57, 63)]
+    assert expired(files, 2) == ["k8s-20240115-0057.db", "k8s-20240115-0060.db"]
 
 
 def test_a_kept_snapshot_without_a_mark_stays_and_does_not_displace_the_latest_data():

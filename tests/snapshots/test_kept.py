@@ -266,3 +266,9 @@ def test_a_rancher_snapshot_that_cannot_be_kept_is_named_with_its_expiry(cluster
     take(cluster, "c-abcde-rl-x7k2p_%Y-%m-%dT%H:%M:%SZ")
     with_failing(cluster, monkeypatch, "ln")
     assert "Rancher deletes c-abcde-rl-x7k2p_" in cluster.restore(*restored)
+
+
+def test_a_counter_that_looks_like_a_time_of_day_does_not_end_the_search(cluster):
+    _, *restored = take(cluster, "k8s-20240115-0059.db")
+    ahead, *_ = take(cluster, "k8s-20240115-0060.db")
+    assert ahead in cluster.restore(*restored)

@@ -7,6 +7,7 @@ import shlex
 
 import pytest
 
+from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.errors import Refused
 from fleetrecover.flows import salvage
 from fleetrecover.snapshots.finder import SnapshotFinder
@@ -66,6 +67,57 @@ def test_a_damaged_copy_is_named_if_it_has_more_data(cluster, other, is_named):
     store(cluster, 1, other, host="etcd2")
     revision, notes = fetch(cluster, name)
     assert (revision, [f"{name} on etcd2" in note for note in notes]) == (10, [True] * is_named)
+
+
+WEEK = [f"k8s-20240115-{day}.db" for day in ("Tue", "Wed", "Thu", "Fri")]
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param(WEEK, id="weekdays"),
+        pytest.param(["before-upgrade.db", *WEEK], id="beside a name without a date"),
+        pytest.param([f"k8s-20240115-00{count}.db" for count in range(57, 62)], id="counter"),
+        pytest.param(["a.db", "b.db", "c.db", "k8s-20240115-etcd-%Y%m%d%H%M%S.db"], id="two dates"),
+    ],
+)
+def test_a_fixed_date_in_the_names_hides_the_latest_from_no_command(cluster, names):
+    for number, form in enumerate(names, 1):
+        latest = store(cluster, 1 + 24 * (len(names) - number), snapshot_at(number), form)
+    assert fetch(cluster, "latest") == (len(names), [])
+    assert fetch(cluster, shlex.split(cluster.advice().advice.split("`")[1])[-1])[0] == len(names)
+    [note] = cluster.check()
+    assert (note.code, note.severity) == ("snapshot-times-differ", Severity.INFO)
+    assert f"{latest} on etcd1 was written at 2027-01-15 07:00:00 UTC, but its name says 2024-01-15" in note.message
+
+
+def test_each_order_passes_over_its_own_damaged_and_foreign_snapshots(cluster):
+    store(cluster, 9, snapshot_at(10), "etcd-20260103.db")
+    store(cluster, 3, snapshot_at(20), "etcd-20260101-c.db")
+    store(cluster, 2, snapshot_at(99, "https://10.9.9.9:2380", member_id=77), "etcd-20260101-b.db")
+    broken = store(cluster, 1, damaged(30), "etcd-20260101-a.db")
+    revision, notes = fetch(cluster, "latest")
+    assert (revision, [broken in note for note in notes]) == (20, [True])
+
+
+@pytest.mark.parametrize(
+    ("file_age", "name_age", "codes"),
+    [
+        pytest.param(20, 28, [], id="west of UTC"),
+        pytest.param(26, 18, ["snapshot-old"], id="east of UTC"),
+        pytest.param(1, 25, [], id="a day apart"),
+        pytest.param(1, 26, ["snapshot-times-differ"], id="more than a day apart"),
+        pytest.param(1, -48, ["snapshot-times-differ"], id="named for a later day"),
+    ],
+)
+def test_check_goes_by_the_files_time(cluster, file_age, name_age, codes):
+    store(cluster, file_age, snapshot_at(10), stamp(cluster.now - name_age * HOUR, "etcd-%Y%m%d%H%M.db"))
+    assert [finding.code for finding in cluster.check()] == codes
+
+
+def test_check_dates_a_new_copy_of_rkes_snapshot_by_its_name(cluster):
+    store(cluster, 1, snapshot_at(10), stamp(cluster.now - 3 * DAY) + "_etcd")
+    assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
 
 
 def test_a_host_that_was_not_listed_stops_a_restore_unless_the_host_or_path_is_given(cluster):
