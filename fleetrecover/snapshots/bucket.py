@@ -119,14 +119,9 @@ class BucketStore:
         metadata = self._fetch_object_metadata(file.path) or {}
         return tuple(Member(0, peer_urls=(url,)) for url in metadata.get("fleetrecover-peers", "").split())
 
-    def find_object_by_name(self, name: str) -> SnapshotCopy | None:
-        """Return the object of that name, not yet inspected; None if there is none."""
-        url = f"{self.name}/{self._prefix}{name}"
-        return (
-            None
-            if self._fetch_object_metadata(url) is None
-            else SnapshotCopy(None, url, name, 0, 0, SnapshotState.NOT_READ)
-        )
+    def has_object(self, name: str) -> bool:
+        """Return whether the folder has an object of that name. Raises StoreError."""
+        return self._fetch_object_metadata(f"{self.name}/{self._prefix}{name}") is not None
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
         """See SnapshotStore."""

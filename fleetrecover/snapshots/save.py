@@ -6,6 +6,7 @@ and on every node after the upload.
 
 from __future__ import annotations
 
+import os
 import posixpath
 from collections.abc import Mapping
 from contextlib import suppress
@@ -33,7 +34,6 @@ from fleetrecover.etcd.config import parse_bool_flag
 from fleetrecover.facts import EtcdStatus, NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import archive, definitions
@@ -120,13 +120,11 @@ def save_snapshot(
     progress: Progress = ignore_progress,
     member: str | None = None,
 ) -> SavedSnapshot:
-    """Take a snapshot now, or finish storing the one of that name. `member` is the host to take it from.
+    """Take a new snapshot. `member` is the host to take it from.
 
     Raises Refused before anything is written, and StoppedPartWay if no node received it.
     """
     bare = archive.validate_snapshot_name(name or default_snapshot_name())
-    if fetch_to is not None and not fetch_to.is_dir():
-        raise InputError(_("--fetch {fetch_to}: there is no such directory", fetch_to=fetch_to))
     if member is not None and member not in (hosts := [host.name for host in fleet.hosts]):
         raise InputError(
             _("there is no host {host} in the inventory", host=member),
@@ -136,6 +134,10 @@ def save_snapshot(
     node = choose_source_member(survey, member)
     refuse_missing_permissions([node], write=False)
     require_snapshot_dir_access(fleet, transport)
+    if name:
+        _refuse_taken_name(survey, transport, f"{bare}.zip", fetch_to)
+    if fetch_to is not None:
+        _create_fetch_directory(fetch_to)
     upload_missing_binaries(survey, transport, events, [node])
     if not node.is_healthy:
         events.note(
@@ -143,33 +145,17 @@ def save_snapshot(
         )
     with scratch_directory() as directory:
         raw, plain, zip_path = directory / "raw", directory / "db", directory / f"{bare}.zip"
-        if name and (place_of := _fetch_partly_saved_snapshot(survey, transport, zip_path, progress)):
-            if member is not None:  # the earlier file may hold another member's content
-                raise _name_taken_error(zip_path.name)
-            events.note(
-                _("{name} was saved before: copying it from {place} to the other places", name=bare, place=place_of)
+        take_and_download_snapshot(fleet, transport, node, bare, raw, progress)
+        content = extract_and_inspect_db(raw, bare, plain)
+        if content.state is not SnapshotState.WHOLE:
+            raise CommandFailed(
+                node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
             )
-            source, content = place_of, extract_and_inspect_db(zip_path, zip_path.name, plain)
-            if content.state is not SnapshotState.WHOLE or are_members_unknown(survey, content.members):
-                raise _name_taken_error(zip_path.name)
-        else:
-            take_and_download_snapshot(fleet, transport, node, bare, raw, progress)
-            source, content = node.name, extract_and_inspect_db(raw, bare, plain)
-            if content.state is not SnapshotState.WHOLE:
-                raise CommandFailed(
-                    node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
-                )
-            with raw.open("rb") as database, zip_path.open("wb") as sink:
-                folder = "" if fleet.etcd.distribution else "/backup/"  # k3s unpacks to the name of the entry
-                archive.write_snapshot_zip(
-                    database,
-                    sink,
-                    bare,
-                    content.size,
-                    comment=serialize_member_definitions(survey, events),
-                    folder=folder,
-                )
-            verify_snapshot_zip(zip_path, content, plain)
+        with raw.open("rb") as database, zip_path.open("wb") as sink:
+            folder = "" if fleet.etcd.distribution else "/backup/"  # k3s unpacks to the name of the entry
+            members = serialize_member_definitions(survey, events)
+            archive.write_snapshot_zip(database, sink, bare, content.size, comment=members, folder=folder)
+        verify_snapshot_zip(zip_path, content, plain)
         size, digest = zip_path.stat().st_size, sha256_of(zip_path)
         fetched = Path(LocalStore(fetch_to).put(zip_path, digest)) if fetch_to is not None else None
         uploaded, upload_error = upload_to_bucket(
@@ -182,7 +168,7 @@ def save_snapshot(
     warn_of_unsaved_v2_keys(survey, transport, events, node)  # last, so that it delays no snapshot
     return SavedSnapshot(
         name=bare,
-        source=source,
+        source=node.name,
         quorum=node.is_healthy,
         content=content,
         size=size,
@@ -195,43 +181,39 @@ def save_snapshot(
     )
 
 
-def _fetch_partly_saved_snapshot(survey: Survey, transport: Transport, zip_path: Path, progress: Progress) -> str:
-    """If an earlier save left `zip_path`'s name in only some places, download that file and return where it was.
-
-    Raises Refused if every place has the name: a script that reuses it must not take an old snapshot for a new one.
-    """
+def _refuse_taken_name(survey: Survey, transport: Transport, file_name: str, fetch_to: Path | None) -> None:
+    """Raise Refused if any place has the name. That file may be the last copy of its data, and must not pass for a new one."""
     fleet = survey.fleet
     hosts = [node.host for node in survey.nodes if node.reachable]
-    probe = commands.read_file_size(path := posixpath.join(fleet.etcd.snapshots, zip_path.name))
+    probe = commands.read_file_size(posixpath.join(fleet.etcd.snapshots, file_name))
     sizes = probe_hosts(hosts, lambda host: NodeReader(host, transport).read(probe))
-    having = [(host, size) for host in hosts if isinstance(size := sizes[host.name], int) and size]
-    bucket, uploaded = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None, None
-    with suppress(StoreError):  # the upload reports it
-        uploaded = bucket.find_object_by_name(zip_path.name) if bucket else None
-    if len(having) == len(hosts) and (bucket is None or uploaded is not None):
-        raise _name_taken_error(zip_path.name)
-    if having:
-        download_from_node(
-            host=having[0][0],
-            transport=transport,
-            path=path,
-            size=having[0][1],
-            sha256="",
-            target=zip_path,
-            progress=progress,
+    places = [node for node, size in sizes.items() if isinstance(size, int) and size]
+    if fleet.s3 is not None:
+        bucket = BucketStore(fleet.s3, transport=transport)
+        with suppress(StoreError):  # the upload reports it, and replaces no object
+            if bucket.has_object(file_name):
+                places.append(bucket.name)
+    if fetch_to is not None and os.path.lexists(fetch_to / file_name):
+        places.append(str(fetch_to.absolute()))
+    if places:
+        raise Refused.with_nothing_changed(
+            _(
+                "no snapshot was taken, because {name} already exists ({places})",
+                name=file_name,
+                places=", ".join(places),
+            ),
+            hint=_("save the snapshot under another name"),
         )
-        return having[0][0].name
-    if bucket is not None and uploaded is not None:
-        bucket.fetch(uploaded, zip_path)
-        return bucket.name
-    return ""
 
 
-def _name_taken_error(name: str) -> Refused:
-    return Refused(
-        _("a snapshot named {name} already exists; nothing was changed", name=name),
-        hint=_("save the snapshot under another name"),
-    )
+def _create_fetch_directory(directory: Path) -> None:
+    try:
+        directory.mkdir(0o700, parents=True, exist_ok=True)
+    except OSError as error:
+        raise InputError(
+            _("--fetch {directory}: cannot create the directory: {reason}", directory=directory, reason=error.strerror),
+            hint=_("give a directory that you can write to"),
+        ) from error
 
 
 def warn_of_unsaved_v2_keys(survey: Survey, transport: Transport, events: Events, node: NodeFacts) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import zipfile
 
 import pytest
@@ -86,6 +87,9 @@ def test_list_check_and_prune_see_the_bucket_and_report_a_wrong_key(fleet, serve
 
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", server.secret)
     lab.client().put("/later", "x")
-    assert saved(tool, "third")["revision"] == failed.document["revision"], "the same command finishes that save"
-    assert (server.folder / "third.zip").read_bytes() == lab.host("etcd2").path(f"{DIRECTORY}/third.zip").read_bytes()
-    assert tool.run("snapshot", "save", "third").code == 20, "it must not pass for a new snapshot"
+    assert tool.run("snapshot", "save", "third").code == 20, "the old file must not pass for a new snapshot"
+    [advice] = re.findall(r"fleetrecover (snapshot save[^`\n]*)", failed.err)
+    again = tool.run(*advice.split(), "--json")
+    assert (again.code, again.document["revision"]) == (0, failed.document["revision"] + 1)
+    name = f"{again.document['name']}.zip"
+    assert (server.folder / name).read_bytes() == lab.host("etcd2").path(f"{DIRECTORY}/{name}").read_bytes()

@@ -213,7 +213,6 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     assert tool.run("history").code == 0
 
     lab.client().fill("/k/", 20, 20)
-    backups.mkdir()
     typed("snapshot save")
     typed("snapshot save everything")
     typed(
