@@ -99,6 +99,7 @@ def save(
     ] = None,
 ) -> None:
     """Take a snapshot from a running member now, and copy it to every reachable node."""
+    from fleetrecover.diagnosis.suggestions import Rerun
     from fleetrecover.errors import StoppedPartWay
     from fleetrecover.report.snapshots import print_save_result, save_result_document
     from fleetrecover.snapshots.save import save_snapshot
@@ -127,7 +128,8 @@ def save(
         )
     else:
         return
-    finish = _("{steps}, then finish the save: `fleetrecover snapshot save {name}`", steps=first, name=saved.name)
+    again = Rerun(("snapshot", "save", *(("--from", member) if member else ())))
+    finish = _("{steps}, then save a new snapshot: `{command}`", steps=first, command=again)
     if settings.json:  # An error would add a second document to stdout.
         print_message(format_text("{} → {}", problem, finish))
         raise typer.Exit(StoppedPartWay.code)
