@@ -441,7 +441,7 @@ def _snapshots() -> Iterator[Made]:
     yield "mark_snapshots recorded", schedule.mark_snapshots(WHERE, "etcd", [schedule.LostRevisions(7)], record="/a b")
     yield "narrow_marks", schedule.narrow_marks(WHERE, "/a b", 9)
     yield "mark_named_snapshots", schedule.mark_named_snapshots(WHERE, ["a b"])
-    yield "unmark_scheduled_snapshots", schedule.unmark_scheduled_snapshots(WHERE)
+    yield "record_installed_data", schedule.record_installed_data(WHERE, "etcd", "/a b")
     yield "read_when_runs_stopped", schedule.read_when_runs_stopped("rolling", ["/k/r1", "/k/r2"])
     yield "remove_schedule", schedule.remove_schedule(WHERE)
     yield "restore_tool", restore.detect_restore_tool("docker", "etcd:v3")
