@@ -29,11 +29,14 @@ _LONGEST_LINE = 32768  # several paths; shlex takes quadratic time
 SYSTEMD, CRON, LOOP = "systemd", "cron", "loop"
 BUMP_STEP = 10_000_000
 """Every revision bump is a multiple of this, so the remainder of a difference of revisions counts writes."""
-SCRIPT_VERSION = 3
+SCRIPT_VERSION = 4
 """The version of the script on the nodes. Raise it if installed scripts should be replaced.
 
-Version 1 (up to 0.8.0) ignores marks and runs. Version 2 (0.9.0) deletes nothing while any run is open.
+Version 1 (up to 0.8.0) ignores marks and runs. Version 2 (0.9.0) deletes nothing while any run is open. Version 3
+(up to 0.11.0) sees a wipe only in a lower revision.
 """
+_DIRECTORY_IDENTITY = "%i %W"
+"""stat's format for a directory's inode and birth time. etcd changes its other times whenever it starts."""
 ANY_REVISION = 2**63 - 1
 """The upper end of a mark that has no upper end."""
 
@@ -63,6 +66,11 @@ class SchedulePaths:
     def marks_file(self) -> str:
         """The snapshots that may be ahead of the cluster. See snapshot-marks.sh."""
         return posixpath.join(self.home, "ahead")
+
+    @property
+    def data_file(self) -> str:
+        """The identity of etcd's directory `member/snap` at the last attempt."""
+        return posixpath.join(self.home, "data")
 
     @property
     def members_file(self) -> str:
@@ -95,6 +103,7 @@ def detect_scheduler() -> Probe[str]:
 
 PREFIX = "fleetrecover-r_"
 """The prefix of scheduled snapshots, followed by an RFC 3339 time. Retention touches no other files."""
+_SCHEDULED_NAME = re.compile(rf"{PREFIX}[0-9-]{{10}}T[^/]{{8}}Z")
 
 
 _MEMBERS = ".members.json"
@@ -148,12 +157,17 @@ def _define_mark_functions(**variables: object) -> str:
     return define_shell_function("flush", flush_file('"$1"')) + load_node_script("snapshot-marks.sh", **variables)
 
 
+def _is_script_for(paths: SchedulePaths, instance: str) -> str:
+    own = f" container={quote(instance)}"
+    return f"grep -qF -e {quote(own + ' ')} -e {quote(own + ';')} {quote(paths.script)}"
+
+
 def mark_snapshots(paths: SchedulePaths, instance: str, lost: Sequence[LostRevisions], *, record: str = "") -> Action:
     """Mark the files in the snapshot directory, except those of a schedule that is not for the etcd `instance`.
 
     The marks that are new are also added to the file `record`, for `narrow_marks`.
     """
-    script, own, marks = quote(paths.script), f" container={quote(instance)}", quote(paths.marks_file)
+    marks = quote(paths.marks_file)
     marking = [f"mark {each.low} {each.high} {each.since}" for each in lost]
     if record:
         marking = [
@@ -164,7 +178,7 @@ def mark_snapshots(paths: SchedulePaths, instance: str, lost: Sequence[LostRevis
     lines = [
         "umask 077",
         _define_mark_functions(dir=paths.snapshots, home=paths.home, prefix=PREFIX),
-        f"[ ! -f {script} ] || grep -qF -e {quote(own + ' ')} -e {quote(own + ';')} {script} || spared=$prefix",
+        f"[ ! -f {quote(paths.script)} ] || {_is_script_for(paths, instance)} || spared=$prefix",
         *marking,
     ]
     return action_with_default_umask("mark-snapshots", lines, shown=f"list the snapshots in {paths.marks_file}")
@@ -195,9 +209,14 @@ def mark_named_snapshots(paths: SchedulePaths, names: Sequence[str]) -> Action:
     return action_with_default_umask("mark-snapshots", lines)
 
 
-def unmark_scheduled_snapshots(paths: SchedulePaths) -> Action:
-    """Let the marked snapshots of the schedule expire like its others."""
-    return action_with_default_umask("unmark-snapshots", [f"sed -i '/^[0-9 ]*{PREFIX}/d' {quote(paths.marks_file)}"])
+def record_installed_data(paths: SchedulePaths, instance: str, data_dir: str) -> Action:
+    """Tell the schedule of the etcd `instance` that a run has replaced its data, so that it does not see a wipe."""
+    record, snap = quote(paths.data_file), quote(posixpath.join(data_dir, "member/snap"))
+    lines = [
+        f"if [ ! -f {record} ] || [ ! -d {snap} ] || ! {_is_script_for(paths, instance)}; then exit 0; fi",
+        f"stat -L -c {quote(_DIRECTORY_IDENTITY)} {snap} > {record}",
+    ]
+    return action_with_default_umask("record-installed-data", lines, timeout=limits.PEEK)
 
 
 def read_when_runs_stopped(container: str, run_dirs: Sequence[str]) -> Probe[int]:
@@ -251,6 +270,7 @@ def build_schedule_script(
         sidecar=_MEMBERS,
         default_keep=int(schedule.is_keep_default),
         any_revision=ANY_REVISION,
+        identity_format=_DIRECTORY_IDENTITY,
         version=SCRIPT_VERSION,
         tick=max(1, min(60, schedule.every)),
     )
@@ -339,7 +359,7 @@ def remove_schedule(paths: SchedulePaths) -> Action:
     """Remove the schedule, and wait for a snapshot that it is taking. The snapshots stay."""
     lines = [
         *_remove_scheduler_entries(paths),
-        f"rm -f {quote(paths.script)} {quote(paths.members_file)} {quote(paths.login_file)}",
+        f"rm -f {join([paths.script, paths.members_file, paths.login_file, paths.data_file])}",
         # A run that cron or the loop has started would still add and delete snapshots.
         f'other=$(cat {quote(paths.home)}/lock/pid 2>/dev/null) || other=""',
         f"while [ -d {quote(paths.home)}/lock ] && {_LOOP_LIVES}; do sleep 1; done",
@@ -379,7 +399,7 @@ class ScheduleStatus:
     data_dir: str = ""  # and its data directory on the host
     directory: str = ""  # where the script saves
     scheduled_script: str = ""  # what the timer or the cron entry runs, which may be a script in another directory
-    held: int = 0  # how many scheduled snapshots stay because of a mark
+    held: tuple[str, ...] = ()  # the names of the scheduled snapshots that stay because of a mark
     marks: tuple[tuple[str, LostRevisions], ...] = ()  # with the name of the file
 
     @property
@@ -390,7 +410,7 @@ class ScheduleStatus:
     @property
     def ignores_marks(self) -> bool:
         """Whether scheduled snapshots are marked, but the script is from before there were marks."""
-        return self.held > 0 and self.version == 1
+        return bool(self.held) and self.version == 1
 
     def without_schedule(self) -> ScheduleStatus:
         """Return the status of the same node with nothing installed."""
@@ -424,13 +444,17 @@ def _parse_scheduled_script(found: Mapping[str, str]) -> str:
 
 def _parse_schedule_status(text: str) -> ScheduleStatus:
     found: dict[str, str] = {}
-    marks = []
+    marks, held = [], []
     for line in text.splitlines():
         key, __, value = line.partition("=")
         if key == "variables":
             for word in _split_words(value):
                 name, __, assigned = word.partition("=")
                 found.setdefault(name, assigned)
+        elif key == "held":
+            if not _SCHEDULED_NAME.fullmatch(value):  # it goes into a command that deletes it
+                raise FormatError(_("{name!r} is not a scheduled snapshot", name=value), source="schedule")
+            held.append(value)
         elif mark := _MARK.fullmatch(line):
             marks.append((mark["name"], LostRevisions(int(mark["low"]), int(mark["high"]))))
         else:
@@ -466,6 +490,6 @@ def _parse_schedule_status(text: str) -> ScheduleStatus:
         data_dir=posixpath.dirname(found.get("onhost", "")),
         directory=found.get("dir", ""),
         scheduled_script=_parse_scheduled_script(found),
-        held=parse_count("held"),
+        held=tuple(held),
         marks=tuple(marks),
     )

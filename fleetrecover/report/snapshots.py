@@ -421,7 +421,8 @@ def _build_schedule_row(row: ScheduleRow) -> TableRow:
     )
     if status.good is not None and status.good == status.last:
         good = status.name
-    return TableRow((row.node, wanted, status.means, last, good, rolling), note=row.problem or row.note)
+    note = _("{problem}. {advice}", problem=row.problem, advice=row.advice) if row.advice else row.problem or row.note
+    return TableRow((row.node, wanted, status.means, last, good, rolling), note=note)
 
 
 def format_interval(seconds: float) -> str:
@@ -445,7 +446,7 @@ def schedule_document(cluster: str, rows: Sequence[ScheduleRow]) -> dict[str, An
             {
                 "node": row.node,
                 "problem": row.problem or None,
-                "note": row.note or None,
+                "note": row.advice or row.note or None,
                 "rolling": None if row.rolling is None else row.rolling.state,
                 **(
                     {"installed": None}

@@ -13,7 +13,14 @@ from fleetrecover.cluster.bumps import bump_proofs_in_effect
 from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.lineage import is_original_data, list_run_backups
 from fleetrecover.cluster.runs import run_by_id, run_paths
-from fleetrecover.commands.schedule import PREFIX, LostRevisions, SchedulePaths, mark_snapshots, narrow_marks
+from fleetrecover.commands.schedule import (
+    PREFIX,
+    LostRevisions,
+    SchedulePaths,
+    mark_snapshots,
+    narrow_marks,
+    record_installed_data,
+)
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import Survey
@@ -107,6 +114,7 @@ def mark_snapshots_ahead_of_recovery(
     `survey` shows the recovered cluster. A recovery that can have lost nothing has no bump. Earlier bumps count too,
     because a host that rejoins in this run may have been off then.
     """
+    _record_data_installed_by_run(survey, transport, events, run)
     lost = _list_skipped_revisions(survey)
     if not lost:
         return ""
@@ -115,6 +123,29 @@ def mark_snapshots_ahead_of_recovery(
     if all(name.startswith(PREFIX) for name in marked):  # the schedule reads the marks
         return ""
     return keep_marked_snapshots(survey, transport, cache or ReadCache())
+
+
+def _record_data_installed_by_run(survey: Survey, transport: Transport, events: Events, run: str) -> None:
+    """Keep the schedules from taking a reseed for a wipe. They cannot tell by the run's directory, which `clean` deletes."""
+    paths = SchedulePaths(survey.fleet.etcd.snapshots)
+    actions = {}
+    for node in survey.nodes:
+        run_dir = node.run_dir(run)
+        # A run that has only started a member must not hide that it was wiped.
+        is_installed = run_dir is not None and (run_dir.original or run_dir.no_data or bool(run_dir.discarded))
+        if is_installed and node.is_accessible and node.data is not None:
+            actions[node.host] = record_installed_data(paths, own_instance_name(survey, node), node.data.real)
+    for name, result in fan_out(
+        list(actions), lambda host: run_action_or_raise(transport, host, actions[host])
+    ).items():
+        if isinstance(result, RemoteError):
+            events.note(
+                _(
+                    "{node}: its snapshot schedule may take this recovery for a wipe: {reason}",
+                    node=name,
+                    reason=result.reason,
+                )
+            )
 
 
 def _mark_on_hosts(

@@ -15,14 +15,17 @@ from fleetrecover.commands.etcdctl import is_denial
 from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.schedule import (
     LOOP,
+    SCRIPT_VERSION,
     Schedule,
     SchedulePaths,
     ScheduleStatus,
     install_schedule,
     read_schedule_status,
     remove_schedule,
-    unmark_scheduled_snapshots,
+    sidecar_path,
 )
+from fleetrecover.commands.shell import join
+from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.endings.run_advice import failed_results_advice
 from fleetrecover.errors import CommandFailed, FormatError, Refused, RemoteError, StoppedPartWay
@@ -37,7 +40,6 @@ from fleetrecover.snapshots.schedule_options import (
     ScheduleOptions,
     choose_schedules,
     describe_changes,
-    format_limit_option,
     require_age_limit_above_interval,
 )
 from fleetrecover.steps import ROLLING
@@ -62,6 +64,7 @@ class ScheduleRow:
     rolling: Dependent | None = None
     problem: str = ""
     note: str = field(default="", kw_only=True)  # what the operator should know, although nothing fails
+    advice: str = field(default="", kw_only=True)  # how to delete the marked snapshots, if they are the problem
     other_etcd: str = field(default="", kw_only=True)  # another cluster's etcd, if the node's schedule saves that
 
     @property
@@ -102,12 +105,7 @@ def install_schedules(
         if old is not None and old.directory and SchedulePaths(old.directory).home != paths.home:
             # The old schedule's files may contain a password.
             run_action_or_raise(transport, host, remove_schedule(SchedulePaths(old.directory)))
-        scheduler = install_node_schedule(fleet, transport, nodes[host.name], paths, wanted[host.name], members)
-        # The bare command is advised for many reasons, so only a limit that was typed lets marked snapshots go.
-        if settings.has_limit and old is not None and old.held and not old.ignores_marks:
-            run_action_or_raise(transport, host, unmark_scheduled_snapshots(paths))
-            events.note(_("{node}: the snapshots from before a restore or wipe now expire too", node=host.name))
-        return scheduler
+        return install_node_schedule(fleet, transport, nodes[host.name], paths, wanted[host.name], members)
 
     found = fan_out([node.host for node in nodes.values()], install_on_host)
     failed = {name: value.reason for name, value in found.items() if isinstance(value, RemoteError)}
@@ -318,7 +316,14 @@ def _judge_installed_schedule(survey: Survey, row: ScheduleRow) -> ScheduleRow:
             "it saves to {directory}, which is not the inventory's directory; run `fleetrecover snapshot schedule` again",
             directory=status.directory,
         )
-    note = OUTDATED if status.version == 1 else ""
+    advice = ""
+    if status.held and not problem:
+        problem = _(
+            "pruning is paused for {snapshots} from before a restore or wipe",
+            snapshots=pluralize(len(status.held), "snapshot"),
+        )
+        advice = _advise_deleting_marked(survey, row.node, status)
+    note = OUTDATED if status.version < SCRIPT_VERSION else ""
     if run := find_run_pausing_retention(survey.node(row.node), status):
         paused = _(
             "retention is paused, and no snapshot is deleted while run {run} is unfinished. `fleetrecover diagnose` shows "
@@ -326,7 +331,18 @@ def _judge_installed_schedule(survey: Survey, row: ScheduleRow) -> ScheduleRow:
             run=run,
         )
         problem = join_text("; ", filter(None, (paused, problem)))
-    return replace(row, problem=problem, note=note)
+        advice = ""  # that run may still need them
+    return replace(row, problem=problem, note=note, advice=advice)
+
+
+def _advise_deleting_marked(survey: Survey, node: str, status: ScheduleStatus) -> str:
+    """Only the operator deletes a marked snapshot, and by its name, because it may be the last copy of lost data."""
+    snapshots = [posixpath.join(status.directory, name) for name in status.held]
+    command = join(["rm", "-f", *snapshots, *map(sidecar_path, snapshots)])
+    return _(
+        "This may be the last copy of that data. If you no longer need it, run `{command}`",
+        command=format_ssh_line(survey.fleet, survey.fleet.host(node), command),
+    )
 
 
 def find_run_pausing_retention(node: NodeFacts, status: ScheduleStatus) -> str:
@@ -358,11 +374,4 @@ def describe_schedule_problem(status: ScheduleStatus) -> str:
         return _("the last good snapshot is {minutes:,.0f} min old", minutes=(status.clock - status.good) / 60)
     if status.ignores_marks:
         return OUTDATED
-    if status.held:
-        return _(
-            "pruning is paused for {snapshots} from before a restore or wipe. If you no longer need that data, run "
-            "`fleetrecover snapshot schedule {limit}`",
-            snapshots=pluralize(status.held, "snapshot"),
-            limit=format_limit_option(status.settings),
-        )
     return ""

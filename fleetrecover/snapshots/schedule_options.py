@@ -22,11 +22,6 @@ class ScheduleOptions:
     keep: int | None = None
     keep_for: int | None = None
 
-    @property
-    def has_limit(self) -> bool:
-        """Whether --keep or --for was typed."""
-        return self.keep is not None or self.keep_for is not None
-
 
 def require_age_limit_above_interval(every: int | None, keep_for: int | None) -> None:
     """Raise InputError if both are set, and a snapshot would expire before the next one is taken."""
@@ -92,15 +87,6 @@ def _format_options(schedule: Schedule) -> str:
     if schedule.keep_for:
         words += ["--for", _format_duration(schedule.keep_for)]
     return " ".join(words)
-
-
-def format_limit_option(schedule: Schedule) -> str:
-    """Return an option that repeats the schedule's limit, and so changes nothing about it.
-
-    >>> format_limit_option(FIRST_SCHEDULE), format_limit_option(replace(FIRST_SCHEDULE, keep_for=36 * 3600))
-    ('--keep 6', '--for 36h')
-    """
-    return f"--for {_format_duration(schedule.keep_for)}" if schedule.keep_for else f"--keep {schedule.keep}"
 
 
 def _format_duration(seconds: int) -> str:

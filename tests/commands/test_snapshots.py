@@ -27,7 +27,6 @@ from fleetrecover.commands.schedule import (
 )
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.containers import Containers
-from fleetrecover.snapshots.schedule import describe_schedule_problem
 from tests.commands import shells
 from tests.commands.shells import EACH_SHELL
 from tests.snapshots.files import rke_zip, snapshot
@@ -311,8 +310,7 @@ def test_the_schedule_keeps_its_snapshots_from_before_a_wipe(shell: list[str], t
     assert before < node.names
     probe = read_schedule_status(node.paths)
     status = probe.parse(run(shell, probe.command))
-    assert (status.outcome, status.revision, status.held) == ("saved", 3, 2)
-    assert "pruning is paused" in describe_schedule_problem(replace(status, means="cron"))
+    assert (status.outcome, status.revision, set(status.held)) == ("saved", 3, before)
     (tmp_path / "revision").write_text("50001")
     assert node.run() == 0
     assert before < node.names, "new writes do not bring that data back"

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.conftest import Fleet
-from tests.e2e.snapshots import DIRECTORY, restored, saved, wait
+from tests.e2e.snapshots import DIRECTORY, destroy, restored, saved, wait
 from tests.machine import unavailable
 
 pytestmark = pytest.mark.lab
@@ -175,10 +176,42 @@ def test_a_snapshot_ahead_of_a_restore_stays_until_the_advice_is_typed(fleet: Fl
     for _ in range(2):
         take_next(lab)
     assert scheduled(lab) & {first, ahead} == {ahead}
-    advice = tool.run("snapshot", "status", "--json").document["nodes"][0]["problem"].split("`")[1]
-    assert tool.run(*advice.split()[1:]).code == 0
+    assert tool.run("snapshot", "schedule", "--keep", "2").code == 0
     take_next(lab)
+    assert ahead in scheduled(lab)
+    advice = tool.run("snapshot", "status").out.split("`")[1]
+    subprocess.run(advice, shell=True, stdin=subprocess.DEVNULL, check=True)
     assert ahead not in scheduled(lab)
+    assert tool.run("snapshot", "status").code == 0
+    assert tool.run("snapshot", "unschedule").code == 0
+
+
+@pytest.mark.slow
+def test_a_wipe_marks_the_snapshots_and_a_restart_defragmentation_or_reseed_does_not(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.5.16")
+    hosts = [host.name for host in lab.hosts]
+    lab.client().fill("/k/", 10)
+    assert tool.run("snapshot", "schedule", "--keep", "1").code == 0
+    assert lab.etcdctl("etcd1", "defrag").returncode == 0
+    lab.shell("etcd1", "docker restart etcd")
+    lab.wait_healthy(hosts)
+    take_next(lab)
+    destroy(lab, "etcd2", "etcd3")
+    assert tool.run("recover", "--yes", lab.name).code == 0
+    assert tool.run("clean", "--finished", "--yes", lab.name).code == 0
+    for host in hosts:
+        take_next(lab, host)
+    assert tool.run("snapshot", "status").code == 0
+
+    before = scheduled(lab)
+    destroy(lab)
+    for host in hosts:
+        lab.shell(host, "docker start etcd")
+    lab.wait_healthy(hosts)
+    # No test can write past a raised revision, and the birth time alone must show the wipe.
+    lab.shell("etcd1", "sed -i 's/^most=.*/most=1/; s/^term=.*/term=1/' /opt/rke/fleetrecover/state")
+    take_next(lab)
+    assert before < scheduled(lab)
     assert tool.run("snapshot", "unschedule").code == 0
 
 

@@ -47,7 +47,8 @@ systemctl() { return 1; }
 docker() {
   [ -z "$FAULT" ] || { echo "$FAULT" >&2; return 1; }
   case $* in
-    *"get health"*) printf '"ClusterID" : %s\\n"Revision" : %s\\n' "$CLUSTER" "$REVISION" ;;
+    *"get health"*) printf '"ClusterID" : %s\\n"Revision" : %s\\n' "$CLUSTER" "$REVISION"
+      printf '"MemberID" : %s\\n"RaftTerm" : %s\\n' "$((CLUSTER + MEMBER))" "$TERM" ;;
     *"snapshot save"*) cp ../current "$onhost" && touch -d "@$NOW" "$onhost" ;;
   esac
 }
@@ -67,6 +68,7 @@ class BackedUpCluster(LocalTransport):
         self.hosts = [f"etcd{number}" for number in range(1, hosts + 1)]
         self.now, self.skew = 1_800_000_000, dict.fromkeys(self.hosts, 0)
         self.cluster_id, self.fault, self.s3 = 9, "", None
+        self.member_id, self.term = 1, 2
         self.instance, self.snapshots = "etcd", "rke/snapshots"
         self.run_dirs, self.rolling = (), ""
         self.more_facts = {}
@@ -138,6 +140,8 @@ class BackedUpCluster(LocalTransport):
             "FAULT": self.fault,
             "CLUSTER": self.cluster_id,
             "REVISION": self.revision,
+            "MEMBER": self.member_id,
+            "TERM": self.term,
         }
         environment = {name: str(value) for name, value in values.items()} | {"PATH": os.defpath}
         argv = [*self.shell, "-c", _FAKES + script]

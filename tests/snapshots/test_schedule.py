@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -10,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover.commands.schedule import BUMP_STEP, CRON, SchedulePaths, install_schedule, remove_schedule
-from fleetrecover.facts import Proof, Restored, RunDir, RunManifest
+from fleetrecover.facts import DataDir, Proof, Restored, RunDir, RunManifest
 from fleetrecover.flows.last_checks import query_missing_schedules
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery, mark_snapshots_ahead_of_restore
@@ -232,7 +233,7 @@ def test_a_clock_that_is_ahead_ages_no_snapshot_for_prune(cluster):
 
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("shell", EACH_SHELL)
-def test_a_restore_keeps_exactly_the_snapshots_ahead_of_it_until_a_limit_is_typed(cluster, shell):
+def test_a_restore_keeps_exactly_the_snapshots_ahead_of_it_until_they_are_deleted(cluster, shell):
     cluster.shell = shell
     succeed(cluster, "schedule --every 1h --keep 2")
     restored, behind = (cluster.revision, cluster.now - 1), cluster.files()
@@ -244,11 +245,83 @@ def test_a_restore_keeps_exactly_the_snapshots_ahead_of_it_until_a_limit_is_type
     assert not behind & cluster.files()
     assert rolling in succeed(cluster, "prune --keep 1 --yes prod")
     assert ahead < cluster.files()
+    succeed(cluster, "schedule --every 1h --keep 2")
+    cluster.tick(HOUR, times=2)
+    assert ahead < cluster.files()
+    unmarked = cluster.files() - ahead
     code, said = cluster.type("status")
-    assert code == 10 and "fleetrecover snapshot schedule --keep 2" in said
-    succeed(cluster, "schedule --keep 2")
+    assert code == 10 and cluster.run_script("etcd1", shlex.split(said.split("`")[1])[-1]).returncode == 0
+    assert cluster.files() == unmarked | {rolling}
+    assert len(list(cluster.path_of("etcd1", "").glob(".*"))) == 2, "the members' definitions go with their snapshot"
+    assert (cluster.type("status")[0], cluster.check()) == (0, [])
+
+
+def test_no_deletion_is_advised_while_the_schedule_fails(cluster):
+    succeed(cluster, "schedule --every 1h")
+    cluster.restore(5, 0)
+    cluster.fault = "context deadline exceeded"
     cluster.tick(HOUR)
-    assert ahead & cluster.files() == {rolling}
+    assert installed(cluster).held and "rm -f" not in cluster.type("status")[1]
+
+
+@pytest.fixture
+def replace_data(cluster, monkeypatch):
+    """Schedule one snapshot, and return a function that sets the inode and birth time of etcd's directory."""
+    run_script, identity = cluster.run_script, cluster.directory / "identity"
+    stat = f'stat() {{ case $* in *%W*) cat {identity} ;; *) command stat "$@" ;; esac; }}\n'
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, stat + text, sent))
+    (cluster.directory / "etcd1/data/etcd/member/snap").mkdir(parents=True)
+    cluster.more_facts = {"data": DataDir(f"{TOP}/data/etcd", f"{TOP}/data/etcd", True, True, f"{TOP}/runs")}
+    identity.write_text("7 100\n")
+    cluster.term = 5
+    succeed(cluster, "schedule --every 1h --keep 1")
+    return lambda text: identity.write_text(f"{text}\n")
+
+
+@pytest.mark.parametrize(
+    ("identity", "member_id", "term", "is_wipe"),
+    [
+        pytest.param("7 200", 1, 5, True, id="inode used again"),
+        pytest.param("8 ?", 1, 6, True, id="no birth time"),
+        pytest.param("7 0", 1, 2, True, id="only the term shows it"),
+        pytest.param("7 0", 1, 5, False, id="stat was exchanged"),
+        pytest.param("8 100", 1, 6, False, id="mounted again"),
+        pytest.param("8 200", 2, 5, False, id="replaced member"),
+    ],
+)
+def test_a_wipe_is_seen_although_new_writes_have_passed_the_old_revision(
+    cluster, replace_data, identity, member_id, term, is_wipe
+):
+    before = cluster.files()
+    replace_data(identity)
+    cluster.member_id, cluster.term = member_id, term
+    cluster.tick(HOUR, times=2)
+    assert (before < cluster.files(), len(cluster.files())) == (is_wipe, 1 + is_wipe)
+
+
+@pytest.mark.parametrize(
+    ("has_installed", "is_wiped_later", "is_wipe"), [(True, False, False), (True, True, True), (False, False, True)]
+)
+def test_only_the_data_that_a_run_has_installed_is_no_wipe(
+    cluster, replace_data, has_installed, is_wiped_later, is_wipe
+):
+    before = cluster.files()
+    replace_data("8 200")
+    cluster.run_dirs = (RunDir(RUN, "/none", None, original=has_installed),)
+    mark_snapshots_ahead_of_recovery(cluster.survey(), cluster, Quiet(), RUN)
+    if is_wiped_later:
+        replace_data("8 300")
+    cluster.tick(HOUR)
+    assert (before < cluster.files()) is is_wipe
+
+
+def test_a_snapshot_during_an_open_run_does_not_take_its_data_for_a_wipe(cluster, replace_data):
+    run_dir = cluster.directory / "etcd1/data/etcd.fleetrecover" / RUN
+    (run_dir / "original").mkdir(parents=True)
+    (run_dir / "run.json").touch()
+    replace_data("8 200")
+    cluster.tick(HOUR)
+    assert (len(cluster.files()), installed(cluster).held) == (2, ())
 
 
 def test_a_host_that_a_restore_has_not_reached_keeps_its_snapshots(cluster):

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import math
 import re
+import shlex
 from dataclasses import dataclass
 
 import pytest
@@ -65,7 +66,7 @@ class Year:
 
     def __init__(self, cluster, bucket, limits, zone, cron_form=CRON_FORMS[0]):
         self.cluster, self.bucket, self.zone = cluster, bucket, zone
-        self.keep = LIMITS[limits]
+        self.limits, self.keep = limits, LIMITS[limits]
         self.taken = []  # those that still exist, oldest first
         self.history = frozenset()
         self.let_go = set()
@@ -211,13 +212,15 @@ class Year:
         if choice % 2:
             (self.cluster.directory / "etcd1" / CRON_ENTRY).unlink()
             self.stop_backups(["etcd1"])
-        assert self.type("schedule")[0] == 0
+        assert self.type(f"schedule {self.limits}")[0] == 0
 
     def let_snapshots_go(self, _choice):
-        advice = re.search(r"fleetrecover snapshot (schedule --\w+ \w+)", self.type("status")[1])
-        if advice:
-            self.let_go |= {each for each in self.taken if each.name.startswith(PREFIX) and self.is_lost(each)}
-            assert self.type(advice[1])[0] == 0
+        self.let_go |= {each for each in self.taken if each.name.startswith(PREFIX) and self.is_lost(each)}
+        hosts = {node.host.address: node.name for node in self.cluster.survey().nodes}
+        for line in re.findall(r"`(ssh [^`]*)`", self.type("status")[1]):
+            *_, address, command = shlex.split(line)
+            assert self.cluster.run_script(hosts[address], command).returncode == 0
+        self.account(keep=0)
         self.pass_intervals()
         for host in self.cluster.hosts:  # each installation has taken one out of turn, which ages no other
             assert sum(name.startswith(PREFIX) for name in self.cluster.files(host)) <= self.keep + 4, "nothing expires"

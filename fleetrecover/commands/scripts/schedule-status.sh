@@ -18,7 +18,7 @@ if [ -e "/etc/cron.d/$unit" ]; then
 fi
 is_loop_running && echo means=loop
 if [ -e "$home/ahead" ]; then
-  echo "held=$(scheduled | grep -c ' 1$')"
+  scheduled | awk '$4 { print "held=" $2 }'
   sed 's/^/mark=/' "$home/ahead" || exit 1
   echo
 fi

@@ -18,6 +18,7 @@ note() { # outcome, message: what `fleetrecover snapshot status` shows
   if [ "$1" = saved ]; then good=$now; name=$file; failures=0; fi
   printf 'last=%s\noutcome=%s\nmessage=%s\ngood=%s\nname=%s\nfailures=%s\nrevision=%s\nmost=%s\ncluster=%s\n' "$now" \
     "$1" "$2" "$good" "$name" "$failures" "$revision" "$most" "$cluster" > "$state.new" \
+    && printf 'member=%s\nterm=%s\n' "$member" "$term" >> "$state.new" \
     && flush "$state.new" && mv "$state.new" "$state"
 }
 fail() { note failed "$1"; echo "fleetrecover snapshot: $1; nothing was removed" >&2; exit 1; }
@@ -40,6 +41,22 @@ has_lost_data() { # since the last attempt, which saw the revision $most and the
   [ -n "$cluster" ] && [ "$(told ClusterID)" != "$cluster" ] && ! grep -qs " $(value name)\$" "$home/ahead"
 }
 
+data_identity() { stat -L -c "$identity_format" "${onhost%/*}/member/snap" 2>/dev/null; }
+
+# A wiped cluster gets its old IDs again, and new writes can pass its old revision. A replaced member has another ID, and a
+# recovery updates the file `data`. test_a_wipe_is_seen_although_new_writes_have_passed_the_old_revision
+was_wiped() { # since the last attempt, which saw the member ID $member and the Raft term $term
+  [ -n "$member" ] && [ "$(told MemberID)" = "$member" ] || return 1
+  [ "$(told RaftTerm)" -ge "$term" ] || return 0
+  # Not every stat knows birth times. Inodes are second best, because they are used again.
+  { cat "$home/data" 2>/dev/null; data_identity; } | awk '
+    { inode[NR] = $1; birth[NR] = $2 + 0 }
+    END { exit !(NR == 2 && (birth[1] && birth[2] ? birth[1] != birth[2] : inode[1] "" != inode[2] "")) }
+  '
+}
+
+mark_all() { mark 0 "$any_revision" -1 || fail "cannot write to $home"; }
+
 take_lock() {
   mkdir "$lock" 2>/dev/null && return 0
   other=$(cat "$lock/pid" 2>/dev/null)
@@ -55,7 +72,7 @@ once() { # `due`, `now`, or `first`: the snapshot of an installation, which wait
   echo "$$-$(born $$)" > "$lock/pid"
   trap 'rm -rf "$lock"; rm -f "$onhost" "$onhost.part" "$dir/.$prefix.part"' EXIT
   [ -f "$home/snapshot.sh" ] || exit 0 # it was unscheduled a moment ago
-  most=$(value most); cluster=$(value cluster)
+  most=$(value most); cluster=$(value cluster); member=$(value member); term=$(value term)
   file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   tries=0
   while [ -e "$dir/$file" ]; do # an older one has that name: a clock that went back has come to that second again
@@ -65,8 +82,13 @@ once() { # `due`, `now`, or `first`: the snapshot of an installation, which wait
   ask || grep -q 'permission denied' "$home/said" || fail "no quorum: $(tail -c 200 "$home/said" | tr '\n' ' ')"
   revision=$(told Revision) # none where etcd asks who we are
   if [ -n "$revision" ]; then
-    if has_lost_data; then mark 0 "$any_revision" -1 || fail "cannot write to $home"; fi
+    if has_lost_data; then mark_all; fi
     most=$revision; cluster=$(told ClusterID)
+    if ! is_retention_paused; then # an open run may have replaced the directory, and updates `data` only at its end
+      if was_wiped; then mark_all; fi
+      member=$(told MemberID); term=$(told RaftTerm)
+      data_identity > "$home/data"
+    fi
   fi
   size=$(stat -c %s "${onhost%/*}/member/snap/db" 2>/dev/null || echo 0)
   for d in "$dir" "${onhost%/*}"; do
