@@ -426,7 +426,10 @@ def _snapshots() -> Iterator[Made]:
     yield "heads", s.read_file_heads(["/a b", "/c"])
     yield "read_snapshot_marks", kept.read_snapshot_marks(WHERE)
     yield "link_snapshot", kept.link_snapshot("/s/a b", "/kept/a b")
-    yield "copy_snapshot", kept.copy_snapshot("/s/a b", "/kept/a b", needs=10**8)
+    yield (
+        "copy_snapshot",
+        kept.copy_snapshot("/s/a b", "/kept/a b", 10**8, kept.Reserve(10**8, 20, 2**27, ("/d", "/w"))),
+    )
     yield "leave_token", kept.leave_token(["/a b", "/c"], ".token")
     yield "find_token", kept.find_token(["/a b", "/c"], ".token")
     yield "remove_token", kept.remove_token(["/a b", "/c"], ".token")
