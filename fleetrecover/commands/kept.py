@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe, action_with_default_umask
@@ -52,15 +53,30 @@ def link_snapshot(path: str, target: str) -> Action:
     return action_with_default_umask("keep-snapshot", lines, undo=f"rm {quote(target)}")
 
 
-def copy_snapshot(path: str, target: str, *, needs: int) -> Action:
-    """Copy a file with its time. It fails unless `needs` bytes are free, and leaves no partial copy."""
+@dataclass(frozen=True)
+class Reserve:
+    """The space that has to stay free after a copy.
+
+    That is `size` bytes, and `etcd_margin` more on a file system of `etcd_dirs`, and at least `percent` of the disk.
+    """
+
+    size: int
+    percent: int
+    etcd_margin: int
+    etcd_dirs: tuple[str, ...]
+
+
+def copy_snapshot(path: str, target: str, size: int, reserve: Reserve) -> Action:
+    """Copy a file of `size` bytes with its time. It fails unless `reserve` stays free, and leaves no partial copy."""
     directory, name = posixpath.split(target)
-    partial, need = quote(posixpath.join(directory, f".{name}.part")), str(kib_with_margin(needs))
+    partial = quote(posixpath.join(directory, f".{name}.part"))
     lines = [
         "umask 077",
         f"mkdir -p {quote(directory)}",
         f"rm -f {partial}",
-        *check_free_kib(quote(directory), need, f'echo "$free KiB free, {need} KiB needed" >&2; exit 1'),
+        *_compute_reserve_kib(directory, reserve),
+        f"need=$((reserve + {kib_with_margin(size)}))",
+        *check_free_kib(quote(directory), '"$need"', 'echo "$free KiB free, $need KiB needed" >&2; exit 1'),
         f"cp -p {quote(path)} {partial} || {{ rm -f {partial}; exit 1; }}",
         flush_file(partial),
         f"mv {partial} {quote(target)}",
@@ -68,6 +84,21 @@ def copy_snapshot(path: str, target: str, *, needs: int) -> Action:
         flush_file(quote(posixpath.dirname(directory))),
     ]
     return action_with_default_umask("keep-snapshot", lines, timeout=limits.COPY, undo=f"rm {quote(target)}")
+
+
+def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[str]:
+    """Return lines that set `reserve`. A file system is known by its size, since btrfs has a device for each subvolume."""
+    return [
+        f"disk=$(stat -f -c '%b * %S' {quote(directory)})",
+        f"reserve={reserve.size // 1024}",
+        f"for d in {join(reserve.etcd_dirs)}; do",
+        # A directory that cannot be read may be on this file system.
+        """  [ "$(stat -f -c '%b * %S' "$d" || echo "$disk")" = "$disk" ] || continue""",
+        f"  reserve={(reserve.size + reserve.etcd_margin) // 1024}",
+        "done",
+        f"share=$(($disk / 1024 * {reserve.percent} / 100))",
+        '[ "$reserve" -ge "$share" ] || reserve=$share',
+    ]
 
 
 def _for_each_directory(directories: Sequence[str], line: str) -> str:

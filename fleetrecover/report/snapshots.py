@@ -25,6 +25,7 @@ from fleetrecover.report.losses import print_leased_keys, print_plan_losses
 from fleetrecover.report.tables import Column, Row as TableRow, print_table, print_wrapped
 from fleetrecover.report.terminal import translate_and_escape
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.kept import shares_overwrites
 from fleetrecover.snapshots.prune import PERIOD, group_by_point_in_time
 
 if TYPE_CHECKING:
@@ -70,8 +71,13 @@ def _format_age(minutes: float) -> str:
 
 
 def _describe_kept_copies(row: SnapshotRow) -> list[str]:
-    paths = dict.fromkeys(file.path for file in row.files if file.is_kept)
-    return [_("a run kept it from retention, and it stays until you delete {path}", path=path) for path in paths]
+    notes = []
+    for file in row.files:
+        if file.is_kept and shares_overwrites(file):
+            notes.append(_("a run linked it as {path}, which changes whenever its job overwrites it", path=file.path))
+        elif file.is_kept:
+            notes.append(_("a run kept it from retention, and it stays until you delete {path}", path=file.path))
+    return list(dict.fromkeys(notes))
 
 
 _CATALOGUE = (

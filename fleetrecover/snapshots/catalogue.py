@@ -55,6 +55,7 @@ _LATEST = "latest"
 _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
+_FURTHEST_EAST = timedelta(hours=14)
 AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -105,7 +106,7 @@ class SnapshotCopy:
     foreign: bool = False
     index: int = 0  # the last entry that it has applied
     is_snapshot: bool = field(default=True, kw_only=True)  # False if it was opened, and shows no sign of a database
-    is_kept: bool = field(default=False, kw_only=True)  # it is a link that a run has made, see kept.py
+    is_kept: bool = field(default=False, kw_only=True)  # it is a link or copy that a run has made, see kept.py
 
     @property
     def location(self) -> str:
@@ -262,6 +263,20 @@ def has_time_of_day(name: str) -> bool:
     """Return whether a name has hours and minutes. Any other may be used again, and its date need not be the snapshot's."""
     named = _read_name(name)
     return named is not None and named.span < _DAY
+
+
+def is_written_once(file: SnapshotCopy, now: float) -> bool:
+    """Return whether no job writes the name again: it has a time of day, or the date on which the file was written.
+
+    That day must be over in every time zone at the Unix time `now`.
+    """
+    named = _read_name(file.name)
+    if named is None:
+        return False
+    if named.span < _DAY:
+        return True
+    first, last = named.start - _FURTHEST_EAST, named.start + _DAY + _FURTHEST_WEST
+    return first.timestamp() <= file.mtime < last.timestamp() <= now
 
 
 def date_by_name(name: str, mtime: float) -> datetime | None:

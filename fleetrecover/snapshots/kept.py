@@ -1,50 +1,60 @@
 """Keep the snapshots with data that a run has given up where the retention of RKE, Rancher or a cron job does not reach.
 
 Only our own retention reads the marks. Each marked snapshot of another maker therefore gets a hard link beside the
-snapshot directory, which stays until the operator deletes it. A file without a time in its name is copied if it fits, because
-its maker may overwrite it in place.
+snapshot directory, which stays until the operator deletes it. A link shares an overwrite, so a file whose name may be used
+again is copied, as is one that cannot be linked. Copies must not fill the disk, and where none fits, a link has to do.
 """
 
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
 from fleetrecover import bounds
 from fleetrecover.checks.snapshots import RANCHER_SERIES, RKE_SERIES
-from fleetrecover.commands.kept import copy_snapshot, kept_directory, link_snapshot, read_snapshot_marks
+from fleetrecover.commands.base import Action
+from fleetrecover.commands.kept import Reserve, copy_snapshot, kept_directory, link_snapshot, read_snapshot_marks
 from fleetrecover.commands.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import CommandFailed, RemoteError
-from fleetrecover.facts import Survey
+from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, pluralize
 from fleetrecover.language.message import join_paragraphs, mark_as_fact
 from fleetrecover.model import Host, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import probe_hosts
-from fleetrecover.snapshots.catalogue import Order, SnapshotCopy, has_time_of_day
+from fleetrecover.snapshots.catalogue import Order, SnapshotCopy, has_time_of_day, is_written_once
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 _RKE_RETENTION = timedelta(hours=72)
 """The default of RKE's rolling snapshots."""
 _UNDATED_BEHIND = 3
 """A file without a time in its name may be a new copy of an old snapshot, so it takes this many to end the search."""
+_FREE_PERCENT = 20
+"""The share of a disk that all copies but the first leave free. A kubelet evicts pods at 15%."""
+_KEPT, _LINKED = "kept", "linked"
+_STAMPED_NAME = re.compile(rf"({_KEPT}|{_LINKED})-\d{{8}}T\d{{6}}Z-(?P<original>.+)")
 
 
 @dataclass(frozen=True)
 class _Outcome:
-    """A snapshot that is ahead of the cluster. It is kept at `link`, unless there is a `problem`."""
+    """A snapshot that is ahead of the cluster. `path` is its link or copy, or "" if it has none.
+
+    `problem` says why its data is not safe. With a `path`, it then outlives a deletion, but not an overwrite.
+    """
 
     file: SnapshotCopy
-    link: str
+    path: str
     problem: str = ""
 
 
@@ -56,7 +66,7 @@ def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache
 
     def keep_on_host(host: Host) -> list[_Outcome] | str:
         try:
-            return [_link(survey, transport, file) for file in _find_unkept_ahead(survey, transport, cache, host)]
+            return _keep_files(survey, transport, host, _find_unkept_ahead(survey, transport, cache, host))
         except StoreError as error:
             return error.message
 
@@ -92,13 +102,11 @@ def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, h
         host, transport, snapshots, cache=cache, above=ANY_REVISION, now=furthest_ahead_clock_time(survey)
     )
     listed = store.read_directory()
-    linked = {(file.size, file.mtime, file.name) for file in listed.files if file.is_kept}
+    handled = {(file.size, file.mtime, _original_name(file.name)) for file in listed.files if file.is_kept}
     unkept = tuple(
         file
         for file in listed.files
-        if file.name in marks
-        and not file.is_kept
-        and (file.size, file.mtime, _link_name(file.name, file.mtime)) not in linked
+        if file.name in marks and not file.is_kept and (file.size, file.mtime, _original_name(file.name)) not in handled
     )
     ahead: dict[str, SnapshotCopy] = {}
     for order in Order:
@@ -122,31 +130,66 @@ def _take_while_ahead(
             return  # the rest is older, and reading years of snapshots would delay the ending
 
 
-def _link_name(name: str, mtime: float) -> str:
+def _kept_name(name: str, mtime: float, prefix: str = _KEPT) -> str:
     """A job may use a name without a time again, which must then still mean its new snapshot."""
-    return name if has_time_of_day(name) else f"kept-{datetime.fromtimestamp(mtime, UTC):%Y%m%dT%H%M%SZ}-{name}"
+    return name if has_time_of_day(name) else f"{prefix}-{datetime.fromtimestamp(mtime, UTC):%Y%m%dT%H%M%SZ}-{name}"
 
 
-def _link(survey: Survey, transport: Transport, file: SnapshotCopy) -> _Outcome:
-    link = posixpath.join(kept_directory(survey.fleet.etcd.snapshots), _link_name(file.name, file.mtime))
-    actions = [link_snapshot(file.path, link)]
-    if not has_time_of_day(file.name):
-        # etcd may share that file system, and needs room for two WAL segments and for a defragmentation.
-        actions.insert(0, copy_snapshot(file.path, link, needs=file.size + file.db_size + JOIN_MARGIN))
-    # Where no copy fits, a link still outlives a deletion. It does not outlive an overwrite, so the problem is reported.
-    problem = ""
-    for action in actions:
+def _original_name(name: str) -> str:
+    stamped = _STAMPED_NAME.fullmatch(name)
+    return stamped["original"] if stamped else name
+
+
+def shares_overwrites(kept: SnapshotCopy) -> bool:
+    """Return whether a kept file is a link to a name that its job may write again, or has written again."""
+    if not _STAMPED_NAME.fullmatch(kept.name):
+        return False
+    return kept.name != _kept_name(_original_name(kept.name), kept.mtime)
+
+
+def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequence[SnapshotCopy]) -> list[_Outcome]:
+    """Link or copy a host's files, which are given highest revision first. Raises RemoteError."""
+    directory, node = kept_directory(survey.fleet.etcd.snapshots), survey.node(host.name)
+    now = (parse_iso_timestamp(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)  # its job goes by the host's clock
+
+    def try_action(action: Action) -> str:
         try:
-            run_action_or_raise(transport, survey.fleet.host(file.location), action)
-            break
+            run_action_or_raise(transport, host, action)
         except CommandFailed as error:
-            problem = problem or error.reason
-    return _Outcome(file, link, problem)
+            return error.reason
+        return ""
+
+    outcomes = []
+    percent = 0  # the first copy has the most data, and may take a disk below the share that the others leave
+    for file in files:
+        path = posixpath.join(directory, _kept_name(file.name, file.mtime))
+        is_link_enough = is_written_once(file, now)
+        if is_link_enough and not try_action(link_snapshot(file.path, path)):
+            outcomes.append(_Outcome(file, path))
+            continue
+        reserve = Reserve(file.size, percent, JOIN_MARGIN, _list_etcd_directories(node, unknown=directory))
+        problem = try_action(copy_snapshot(file.path, path, file.size, reserve))
+        percent = _FREE_PERCENT
+        if problem:
+            link = posixpath.join(directory, _kept_name(file.name, file.mtime, _LINKED))
+            is_linked = not is_link_enough and not try_action(link_snapshot(file.path, link))
+            path = link if is_linked else ""
+        outcomes.append(_Outcome(file, path, problem))
+    return outcomes
+
+
+def _list_etcd_directories(node: NodeFacts, *, unknown: str) -> tuple[str, ...]:
+    """Return the directories that etcd writes to. If they were not seen, etcd may share the disk of `unknown`."""
+    if node.data is None:
+        return (unknown,)
+    return (node.data.real, node.data.wal) if node.data.wal else (node.data.real,)
 
 
 def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) -> list[str]:
+    directory = kept_directory(survey.fleet.etcd.snapshots)
     kept = [each for each in outcomes if not each.problem]
-    failed = [each for each in outcomes if each.problem]
+    linked = [each for each in outcomes if each.problem and each.path]
+    failed = [each for each in outcomes if not each.path]
     lines = []
     if kept:
         lines.append(
@@ -156,25 +199,39 @@ def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) 
                     "{directory} until you delete it there.",
                     node=node,
                     snapshots=pluralize(len(kept), "snapshot"),
-                    directory=posixpath.dirname(kept[0].link),
-                    names=_abbreviate([posixpath.basename(each.link) for each in kept]),
+                    directory=directory,
+                    names=_abbreviate([posixpath.basename(each.path) for each in kept]),
+                )
+            )
+        )
+    if linked:
+        lines.append(
+            mark_as_fact(
+                _(
+                    "{node} has {snapshots} with data that the cluster has given up, and no copy was made ({reason}): "
+                    "{names}. A hard link in {directory} protects that data from a deletion, but not from an overwrite. "
+                    "If a job writes such a name again, copy the file to another disk first.",
+                    node=node,
+                    snapshots=pluralize(len(linked), "snapshot"),
+                    reason=linked[0].problem,
+                    directory=directory,
+                    names=_abbreviate([each.file.name for each in linked]),
                 )
             )
         )
     if failed:
-        host, oldest = survey.fleet.host(node), failed[-1]
-        directory = posixpath.dirname(oldest.link)
+        oldest = min(failed, key=lambda each: each.file.time)
         copy = join(["cp", "-p", *(each.file.path for each in failed), directory])
         lines.append(
             _(
                 "{node} has {snapshots} with data that the cluster has given up: {names}. That data could not be kept "
-                "({reason}). {expiry} To keep that data, run `{command}`",
+                "({reason}). {expiry} To keep that data, remove that cause and run `{command}`",
                 node=node,
                 snapshots=pluralize(len(failed), "snapshot"),
                 names=_abbreviate([each.file.name for each in failed]),
                 reason=oldest.problem,
                 expiry=_describe_expiry(oldest.file),
-                command=format_ssh_line(survey.fleet, host, copy),
+                command=format_ssh_line(survey.fleet, survey.fleet.host(node), copy),
             )
         )
     return lines

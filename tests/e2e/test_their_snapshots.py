@@ -42,3 +42,24 @@ def test_a_recovery_keeps_and_names_the_snapshot_that_is_ahead_of_its_survivor(f
     destroy(lab, "etcd2", "etcd3")
     assert ahead in tool.recover(lab.name).document["next"]
     assert lab.host("etcd2").path(f"/opt/rke/fleetrecover/kept/{ahead}").is_file()
+
+
+def test_on_a_small_volume_copies_stop_at_a_fifth_and_outlive_an_overwrite(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
+    try:
+        for day in ("Sat", "Sun", "Mon"):
+            lab.client().put(f"/{day}", "1")
+            saved(tool, day)
+        everything = content(lab, "etcd1")
+        lab.shell("etcd1", "fallocate -l 54M /opt/rke/other")
+        destroy(lab)
+        promised, _, exposed = restored(tool, lab, "Sat")["next"].partition("until you delete it")
+        assert "Mon.zip" in promised and "Sun.zip" in exposed
+        lab.shell("etcd1", f": > {DIRECTORY}/Mon.zip; rm {DIRECTORY}/Sun.zip")
+        copy, link = lab.shell("etcd1", "ls /opt/rke/fleetrecover/kept").split()
+        assert link.endswith("Sun.zip")
+        restored(tool, lab, copy, "--replace-living")
+        assert content(lab, "etcd1") == everything
+    finally:
+        lab.shell("etcd1", "umount /opt/rke")

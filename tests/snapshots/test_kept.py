@@ -11,6 +11,7 @@ import pytest
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.facts import DataDir, KeptData, Proof, RunDir
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
+from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.marks import (
     mark_snapshots_ahead_of_recovery,
@@ -20,7 +21,8 @@ from fleetrecover.snapshots.marks import (
 from fleetrecover.snapshots.prune import plan_pruning
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.cache import ReadCache
-from tests.fakes.backups import HOUR, TOP, BackedUpCluster, stamp
+from tests.commands.shells import EACH_SHELL
+from tests.fakes.backups import DAY, HOUR, TOP, BackedUpCluster, stamp
 from tests.fakes.local import Quiet
 from tests.snapshots.files import snapshot_at
 
@@ -84,24 +86,96 @@ def test_a_name_with_a_time_is_linked_and_takes_no_space(cluster):
 
 
 @pytest.mark.parametrize(
-    "fault",
+    ("name", "hours_later", "is_linked"),
     [
-        'stat() { if [ "$1" = -f ]; then echo 100000 1024; else command stat "$@"; fi; }',
-        'cp() { : > "$3"; echo "No space left on device" >&2; return 1; }',
+        pytest.param("etcd-20270115.db", 27, False, id="still that day west of UTC"),
+        pytest.param("etcd-20270115.db", 28, True, id="that day is over"),
+        pytest.param("etcd-20270114.db", 48, True, id="written west of UTC"),
+        pytest.param("etcd-20270113.db", 48, False, id="written again after that day"),
+        pytest.param("etcd-20270117.db", 96, False, id="written before that day"),
     ],
 )
-def test_a_file_whose_copy_would_fill_the_disk_is_linked_and_not_promised(cluster, monkeypatch, fault):
+def test_a_date_alone_is_linked_only_if_it_is_past_and_fits_the_file(cluster, name, hours_later, is_linked):
+    cluster.now -= 2 * HOUR
+    _, *restored = take(cluster)
+    take(cluster, name)  # on the 15th, at 08:00 UTC
+    cluster.now += hours_later * HOUR
+    assert "stays in" in cluster.restore(*restored)
+    assert kept_path(cluster).samefile(cluster.path_of("etcd1", name)) is is_linked
+
+
+SIZE = 10 << 20
+"""The KiB of the disk that `limit_disk` imitates."""
+
+
+def limit_disk(cluster, monkeypatch, free, *, has_etcd=False):
+    """Leave `free` KiB beside the snapshots. Each kept file then takes a tenth of that disk."""
+    cluster.more_facts = {"data": DataDir("/etcd", "/etcd", True, True, "/runs")}
+    stat = f"""stat() {{
+  case $* in
+    -f*/etcd) echo '{SIZE if has_etcd else 2 * SIZE} * 1024' ;;
+    -f*%b*) echo '{SIZE} * 1024' ;;
+    -f*) echo $(({free} - $(ls {TOP}/rke/fleetrecover/kept 2>/dev/null | grep -c ^kept) * {SIZE // 10})) 1024 ;;
+    *) command stat "$@" ;;
+  esac
+}}
+"""
     run_script = cluster.run_script
-    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, f"{fault}\n{text}", sent))
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, stat + text, sent))
+
+
+@pytest.mark.parametrize(
+    ("spare", "has_etcd", "is_copied"),
+    [(0, False, True), (-2, False, False), (0, True, False), (JOIN_MARGIN // 1024, True, True)],
+)
+def test_the_first_copy_leaves_its_size_free_and_etcds_margin_only_on_etcds_disk(
+    cluster, monkeypatch, spare, has_etcd, is_copied
+):
     _, *restored = take(cluster)
     _, revision, _ = take(cluster, "nightly.db")
+    limit_disk(cluster, monkeypatch, 2 * (len(snapshot_at(revision)) // 1024) + 1024 + spare, has_etcd=has_etcd)
     ending = cluster.restore(*restored)
-    assert "may delete it on its next run" in ending and "stays in" not in ending
+    assert ("stays in" in ending, "not from an overwrite" in ending) == (is_copied, not is_copied)
+    assert ("stays until you delete" in cluster.type("list --no-loss")[1]) is is_copied
+    assert kept_path(cluster).samefile(cluster.path_of("etcd1", "nightly.db")) is not is_copied
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.sampled(first=1)
+@pytest.mark.parametrize(("percent", "copied"), [(15, ["Mon"]), (35, ["Mon", "Sun"])])
+def test_further_copies_go_by_revision_and_leave_a_fifth_of_the_disk_free(cluster, monkeypatch, shell, percent, copied):
+    cluster.shell = shell
+    _, *restored = take(cluster)
+    days = ["Fri", "Sat", "Sun", "Mon"]
+    for day in days:
+        take(cluster, f"{day}.db")
+    cluster.now += DAY
+    cluster.store("etcd1", "Fri.db", cluster.path_of("etcd1", "Fri.db").read_bytes())  # newer, with less data
+    limit_disk(cluster, monkeypatch, SIZE * percent // 100)
+    promised, _, exposed = cluster.restore(*restored).partition("until you delete it")
+    assert {day for day in days if f"{day}.db" in promised} == set(copied)
+    assert {day for day in days if f"{day}.db" in exposed} == set(days) - set(copied)
+    assert {day for day in days if cluster.path_of("etcd1", f"{day}.db").stat().st_nlink == 1} == set(copied)
+    assert cluster.restore(*restored) == "", "a later run takes no more of the disk"
+
+
+def test_a_copy_that_fails_leaves_only_a_link(cluster, monkeypatch):
+    run_script, fault = cluster.run_script, 'cp() { : > "$3"; echo "No space left on device" >&2; return 1; }\n'
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
+    _, *restored = take(cluster)
+    take(cluster, "nightly.db")
+    assert "No space left on device" in cluster.restore(*restored)
     assert kept_path(cluster).samefile(cluster.path_of("etcd1", "nightly.db"))
-    assert run_script("etcd1", shlex.split(ending.split("`")[1])[-1]).returncode == 0
-    cluster.store("etcd1", "nightly.db", b"overwritten")
-    kept = cluster.directory / "etcd1/rke/fleetrecover/kept"
-    assert snapshot_at(revision) in [path.read_bytes() for path in kept.iterdir()]
+
+
+def test_a_link_of_0_11_0_is_not_promised_once_its_job_has_overwritten_it(cluster):
+    _, _, taken = take(cluster, "nightly.db")
+    link = cluster.directory / "etcd1/rke/fleetrecover/kept" / stamp(taken, "kept-%Y%m%dT%H%M%SZ-nightly.db")
+    link.parent.mkdir(parents=True)
+    link.hardlink_to(cluster.path_of("etcd1", "nightly.db"))
+    take(cluster, "nightly.db")
+    listed = cluster.type("list --no-loss")[1]
+    assert "whenever its job overwrites it" in listed and "stays until" not in listed
 
 
 def restore_and_undo(cluster, run, restored, old_revision, events=None):
@@ -146,10 +220,18 @@ def test_an_undo_leaves_the_marks_of_an_earlier_restore_of_the_same_snapshot(clu
     assert named_as_ahead(cluster) == {ahead}
 
 
-def test_without_a_link_the_ending_says_when_the_file_goes_and_how_to_copy_it(cluster, monkeypatch):
+def test_a_file_that_cannot_be_linked_is_copied(cluster, monkeypatch):
+    with_failing(cluster, monkeypatch, "ln")
+    _, *restored = take(cluster)
+    ahead, revision, _ = take(cluster)
+    assert "stays in" in cluster.restore(*restored)
+    assert (kept_path(cluster).name, kept_path(cluster).read_bytes()) == (ahead, snapshot_at(revision))
+
+
+def test_without_a_link_or_a_copy_the_ending_says_when_the_file_goes_and_how_to_copy_it(cluster, monkeypatch):
     run_script = cluster.run_script
-    no_link = "ln() { echo 'Invalid cross-device link' >&2; return 1; }\n"
-    monkeypatch.setattr(cluster, "run_script", lambda host, script, sent=b"": run_script(host, no_link + script, sent))
+    with_failing(cluster, monkeypatch, "ln")
+    limit_disk(cluster, monkeypatch, 0)
     _, *restored = take(cluster)
     ahead, _, taken = take(cluster)
     ending = cluster.restore(*restored)
@@ -265,6 +347,7 @@ def test_a_rancher_snapshot_that_cannot_be_kept_is_named_with_its_expiry(cluster
     _, *restored = take(cluster)
     take(cluster, "c-abcde-rl-x7k2p_%Y-%m-%dT%H:%M:%SZ")
     with_failing(cluster, monkeypatch, "ln")
+    with_failing(cluster, monkeypatch, "cp")
     assert "Rancher deletes c-abcde-rl-x7k2p_" in cluster.restore(*restored)
 
 

@@ -85,7 +85,7 @@ class Year:
     def list_present(self):
         cluster = self.cluster
         present = {(host, name) for host in cluster.hosts for name in cluster.files(host) | cluster.kept_files(host)}
-        present = {(host, re.sub(r"^kept-\w+-", "", name)) for host, name in present}
+        present = {(host, re.sub(r"^(kept|linked)-\w+-", "", name)) for host, name in present}
         present |= {(BUCKET, key) for key in self.bucket.objects if not key.startswith("theirs")}
         return {(place, name) for place, name in present if name not in self.makers.beside}
 
