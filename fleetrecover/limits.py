@@ -251,7 +251,7 @@ PROMPT_KUBELET = 3
 """A kubelet that has not started etcd after this long is taken to wait for an API server. A stopped one gets twice that."""
 
 NEXT_KUBELET = 1
-"""Replaces PROMPT_KUBELET once another host's kubelet has waited. The same cause is then likely, and the waits add up."""
+"""Replaces PROMPT_KUBELET once another host's kubelet was restarted. The same cause is then likely, and the waits add up."""
 
 INITIAL_CHECK = 10
 """How long a started member may take to load its data and check its peers' hashes, before the next one starts anyway."""
@@ -267,6 +267,12 @@ NEW_API_SERVER = 15
 
 KUBELET_STAYS_UP = 2
 """How long a restarted kubelet is watched. One that exits later is found by the run's last check."""
+
+SLOW_POD = 90
+"""Until a kubelet starts a pod, if it does so only after several requests to the API server have timed out."""
+
+KUBELET_BACK_OFF = 300
+"""The longest delay before a kubelet starts a pod that keeps exiting. It is waited out if the kubelet may not be restarted."""
 
 NEW_KUBELET = 60
 """Until this age a kubelet delays a pod by at most 40 s, so it is not restarted to end a delay."""

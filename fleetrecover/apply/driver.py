@@ -22,13 +22,22 @@ from typing import IO, Any, TypeVar
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.events import Events
+from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.apply.seed_source import SeedSource
 from fleetrecover.apply.unreachable_hosts import LostHosts, require_hosts_still_dead
 from fleetrecover.cluster.instances import container_with_proper_name, own_container_in_fleet, own_instance_name
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.runs import find_open_run, run_by_id
 from fleetrecover.commands import actions, codes, evidence, probes, units
-from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, parse_blocking_action
+from fleetrecover.commands.base import (
+    LOST_HOLD,
+    MAY_RUN_STILL,
+    TIMED_OUT,
+    WAITING,
+    Action,
+    Probe,
+    parse_blocking_action,
+)
 from fleetrecover.commands.data_users import parse_data_users
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
@@ -90,12 +99,12 @@ class Driver:
     handlers: Handlers = field(default_factory=dict, kw_only=True)
     refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS, kw_only=True)
     cache: ReadCache = field(default_factory=ReadCache, kw_only=True)
+    kubelets: KubeletRestarts = field(default_factory=KubeletRestarts, kw_only=True)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
     dead: tuple[str, ...] = field(default=(), init=False)  # the hosts and members to probe before the first start
     start_turn: threading.Lock = field(default_factory=threading.Lock, init=False)  # see `hand_to_kubelet`
-    has_seen_kubelet_wait: bool = field(default=False, init=False)  # for an API server without etcd
     # When the probe started, and the function that waits for its result.
     _dead_host_probe: tuple[float, Callable[[], None]] | None = field(default=None, init=False)
 
@@ -374,7 +383,10 @@ class Driver:
             if took_effect is not None and self.retry_until_reachable(took_effect):
                 return Result(command, 0, b"", b"")
             result = self.retry_while_node_busy(step, self.retry_until_reachable(send_command), send_command)
-        return self.require_command_success(step, command, result)
+        self.require_command_success(step, command, result)
+        if action.awaits_kubelet and WAITING in result.text.split():
+            self.call_step_handler(s.AwaitPod(step.node, step.paths, step.data))
+        return result
 
     def run_actions(
         self,
@@ -410,8 +422,13 @@ class Driver:
         """Run actions as one batch that stops at the first failure, and return how many are known to have succeeded.
 
         `reader` receives the results of `then_probes`. `action_steps` gives the step of each action, if they belong to
-        several steps.
+        several steps. The batch ends before an action that `awaits_kubelet`, because only `run_action` reads its output.
         """
+        batchable = list(takewhile(lambda action: not action.awaits_kubelet, action_list))
+        if len(batchable) < len(action_list):
+            if not batchable:
+                return 0
+            return self.try_action_batch(step, batchable, action_steps=action_steps[: len(batchable)])
         commands = [action.guard_with_lock(step.paths.lock_dir, self.token) for action in action_list]
         for command, each in zip(commands, action_steps or [step] * len(action_list), strict=True):
             self.journal_command(each, command)

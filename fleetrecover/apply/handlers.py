@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fleetrecover import steps as s
-from fleetrecover.apply import bump, distributions, membership, reseed, restore, start, undo
+from fleetrecover.apply import bump, distributions, kubelets, membership, reseed, restore, start, undo
 from fleetrecover.apply.actions import ensure_image, install_certificates, require_etcd_files, run_action_step
 from fleetrecover.apply.driver import Handlers
 from fleetrecover.apply.reset import advance_commit_index, reset_in_isolation
@@ -22,6 +22,8 @@ RECOVER: Handlers = {
     s.Reopen: start.restart_if_client_port_closed,
     s.AwaitQuorum: start.await_quorum,
     s.AwaitApiServer: start.await_api_server,
+    s.AwaitPod: kubelets.await_etcd_pod,
+    s.StartDelayed: kubelets.end_restart_delay,
     s.EnsureImage: ensure_image,
     s.CheckFiles: require_etcd_files,
     s.InstallCertificates: install_certificates,

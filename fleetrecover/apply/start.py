@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
@@ -16,6 +15,7 @@ from fleetrecover.apply.instances import (
     link_wal_dir,
     remove_run_instance,
 )
+from fleetrecover.apply.kubelets import hand_to_kubelet, start_dependents
 from fleetrecover.apply.waiting import (
     StartWatch,
     build_first_healthy_poll,
@@ -23,15 +23,14 @@ from fleetrecover.apply.waiting import (
     try_trigger_election,
     wait_healthy,
 )
-from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import activity, units
-from fleetrecover.commands.base import TIMED_OUT, WAITING
+from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.evidence import probe_tcp_ports
-from fleetrecover.commands.kubernetes import ApiServer, end_api_server, query_api_server
+from fleetrecover.commands.kubernetes import ApiServer, query_api_server
 from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
-from fleetrecover.errors import CommandFailed, FleetRecoverError, RemoteError
+from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.remote import WaitTimeout, wait_until
 from fleetrecover.runtime import runtime_name_of
@@ -63,53 +62,6 @@ def start_original_etcd(driver: Driver, step: s.StartOriginal) -> str:
         wait_healthy(driver, step.node, step.name)
         driver.moments.setdefault("writable", driver.clock())
     return _("{instance}, restart policy {restart_policy}", instance=step.name, restart_policy=step.restart_policy)
-
-
-def hand_to_kubelet(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
-    """Give etcd's manifest to the kubelet, if there is one. Members with the initial corruption check take turns.
-
-    Such a member listens at once, but answers its peers only after it has asked each for a hash. Two that start together
-    wait for each other, for 5 s and two election timeouts a peer (etcd's server/embed/etcd.go, and etcdserver/corrupt.go).
-    """
-    own = own_container(driver.survey, driver.survey.node(step.node))
-    if own is not None and own.config is not None and own.config.has_initial_corruption_check:
-        if step.ends_api_servers_on and step.node not in step.ends_api_servers_on:
-            driver.sleep(limits.YIELD_TURN)
-        # A host that is lost during its turn must not keep the others down. test_a_turn_that_never_ends_stops_no_other_member
-        has_turn = driver.start_turn.acquire(timeout=limits.START_TURN)
-        try:
-            _start_pod_despite_api_servers(driver, step)
-        finally:
-            if has_turn:
-                driver.start_turn.release()
-    elif step.ends_api_servers_on:
-        _start_pod_despite_api_servers(driver, step)
-
-
-def _start_pod_despite_api_servers(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
-    """Unless the kubelet starts the pod at once, end the API servers that it may wait for."""
-
-    def is_kubelet_waiting(timeout: int = limits.PROMPT_KUBELET) -> bool:
-        offer = driver.runtime_for(step.node).offer(step.container_id, step.name, timeout)
-        return offer is not None and WAITING in driver.run_action_with_retries(step, offer).text.split()
-
-    timeout = limits.NEXT_KUBELET if driver.has_seen_kubelet_wait else limits.PROMPT_KUBELET
-    if not is_kubelet_waiting(timeout) or not step.ends_api_servers_on:
-        return
-    driver.has_seen_kubelet_wait = True
-    # A host without an API server needs the restart too, because one that is starting keeps an old kubelet waiting.
-    driver.run_action(step, end_api_server(restarts_kubelet=True))
-    # Through a load balancer, a kubelet may wait for another host's API server.
-    others = [host for host in step.ends_api_servers_on if host != step.node]
-    if not is_kubelet_waiting() or not others:
-        return
-    for host in others:
-        there = replace(step, node=host, paths=driver.run_paths_on(step, host))
-        try:
-            driver.run_action(there, end_api_server(restarts_kubelet=False))
-        except RemoteError as error:  # another host's fault must not keep this member down
-            driver.events.note(error.message)
-    is_kubelet_waiting()  # the turn lasts until this member answers its peers
 
 
 def start_rebuilt_etcd(driver: Driver, step: s.StartRebuilt) -> str:
@@ -223,6 +175,9 @@ def _build_no_leader_error(
     driver: Driver, step: s.AwaitQuorum, timeout: WaitTimeout, failures: Mapping[str, WaitTimeout]
 ) -> WaitTimeout:
     """Return the error of a wait for a leader. Its `failures` and its advice are about the members that have failed."""
+    for name, failure in failures.items():
+        if name in driver.kubelets.failed:  # etcd has not run there, so its log says nothing
+            return WaitTimeout(name, failure.reason, hint=failure.hint).record_failures(failures)
     host = next(iter(failures), step.node)
     logs = format_ssh_command(
         driver, host, driver.runtime_for(host).manual_commands.logs(driver.etcd_container_name(host))
@@ -292,9 +247,9 @@ def start_and_check_dependents(driver: Driver, step: s.StartDependents) -> str:
             return _("none was started")
     # Start the snapshot container last, after everything else is up.
     names.sort(key=lambda name: name == s.ROLLING)
-    driver.run_action(step, driver.runtime_for(step.node).start_dependents(names))
+    start_dependents(driver, step, names)
     if runtime_name_of(driver.survey.fleet, driver.host(step.node)) == "static-pod":
-        return _("{instance}, restarted", instance=", ".join(names))  # the script has watched the kubelet
+        return _("{instance}, restarted", instance=", ".join(names))  # the run's last check looks at them
     probe = driver.runtime_for(step.node).dependents(names)
     before = {each.name: each for each in driver.run_probe(step.node, probe)}
     driver.sleep(limits.SETTLE)
@@ -324,10 +279,11 @@ def await_api_server(driver: Driver, step: s.AwaitApiServer) -> str:
         # A starting API server also turns queries away for a moment, which looks like one that cannot be queried.
         return server if server.ready or driver.clock() - last_down >= limits.SOON else None
 
+    back_off = limits.KUBELET_BACK_OFF if step.node in driver.kubelets.spared else 0
     server = wait_until(
         poll_api_server,
         what=_("the API server to be ready"),
-        timeout=limits.SERVER * driver.survey.fleet.ssh.timeout_factor,
+        timeout=back_off + limits.SERVER * driver.survey.fleet.ssh.timeout_factor,
         host=step.node,
         logs=format_ssh_command(driver, step.node, "tail -n 20 /var/log/pods/kube-system_kube-apiserver*/*/*.log"),
         sleep=driver.sleep,

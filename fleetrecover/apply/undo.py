@@ -8,7 +8,8 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.actions import run_action_step
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import link_wal_dir, query_instance_state
-from fleetrecover.apply.start import hand_to_kubelet, unblock_systemd_unit
+from fleetrecover.apply.kubelets import hand_to_kubelet, start_dependents
+from fleetrecover.apply.start import unblock_systemd_unit
 from fleetrecover.apply.waiting import poll_with_progress
 from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.errors import RemoteError
@@ -58,5 +59,5 @@ def start_stopped_dependents(driver: Driver, step: s.StartStopped) -> str:
     stopped = driver.run_probe(step.node, read_restore_progress(step.paths)).stopped
     names = [name for name in step.names if name in stopped]
     if names:
-        driver.run_action(step, driver.runtime_for(step.node).start_dependents(names))
+        start_dependents(driver, step, names)
     return ", ".join(names) or _("none had been stopped")

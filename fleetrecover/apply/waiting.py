@@ -163,6 +163,9 @@ class StartWatch:
                 return WaitTimeout(node, error.reason, hint=error.hint)
             return None
         self._lost.mark_responding(node)
+        cause = driver.kubelets.failed.get(node)
+        if cause is not None and (state is None or state.status != "running"):
+            return WaitTimeout(node, cause.reason, hint=cause.hint)
         return self._build_exit_error() if self._has_exited(state) else None
 
     def _has_exited(self, state: InstanceState | None) -> bool:

@@ -68,12 +68,15 @@ class Action:
 
     `outline` has the commands that an operator would type instead, without the script's guards and flushes. It is None
     if the command is displayed that way already.
+
+    `awaits_kubelet` means that it prints WAITING if the kubelet has not started etcd's pod. The driver then takes over the wait.
     """
 
     command: Command
     undo: str = ""
     ends_alone: bool = False
     outline: tuple[str, ...] | None = field(default=None, kw_only=True)
+    awaits_kubelet: bool = field(default=False, kw_only=True)
 
     @classmethod
     def from_lines(

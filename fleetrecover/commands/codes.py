@@ -24,6 +24,8 @@ NO_REFLINK = 73
 """The filesystem does not support reflinks."""
 ELSEWHERE = 74
 """The WAL directory has changed since the run began."""
+KUBELET_LOST = 81
+"""The kubelet has failed after its restart. Unlike the others, this code follows a change."""
 
 REFUSALS: Mapping[int, str] = {
     OCCUPIED: "the destination already contains data",

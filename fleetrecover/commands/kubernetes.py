@@ -98,33 +98,10 @@ def _parse_delayed(result: Result) -> Delayed:
     )
 
 
-def start_delayed_components(names: Sequence[str]) -> Action:
-    """Start those of these components that wait for their next start. It changes nothing if none does."""
-    return Action.from_lines(
-        "start-delayed",
-        [_restart_delay_functions(), f"start_delayed {join(names)}"],
-        timeout=limits.CONTAINER,
-        shown="systemctl restart kubelet   (on RKE: docker restart NAME)",
-    )
-
-
-def end_api_server(*, restarts_kubelet: bool) -> Action:
-    """Kill the host's API server, which has no etcd. It leaves nothing to undo, because the kubelet starts it again."""
-    lines = [
-        _restart_delay_functions(),
-        # Nothing would bring back an API server without a manifest, or beside a stopped kubelet.
-        f'if [ -f "$manifests/{API_SERVER}.yaml" ] && kubelet_runs; then',
-        f"  server=$(host_process {API_SERVER})",
-        # One that has just been ended has no cache yet, and a second exit would delay its next start.
-        f'  if is_younger_than {limits.NEW_API_SERVER} "$server"; then server=; fi',
-        '  [ -z "$server" ] || kill -KILL "${server#/proc/}" || [ ! -d "$server" ]',
-        "fi",
-    ]
-    shown = f"kill -KILL $(pgrep -x {API_SERVER})"
-    if restarts_kubelet:
-        lines.append("restart_kubelet")
-        shown += "; systemctl restart kubelet"
-    return Action.from_lines("end-api-server", lines, timeout=limits.CONTAINER, shown=shown)
+def restart_delayed_containers(names: Sequence[str]) -> Action:
+    """Start these containers of RKE's control plane, which wait in Docker's restart delay."""
+    line = f"docker restart {join(names)}"
+    return Action.from_lines("start-delayed", [f"{line} >/dev/null"], timeout=limits.CONTAINER, shown=line)
 
 
 @dataclass(frozen=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from fleetrecover import limits
+from fleetrecover.commands.codes import KUBELET_LOST
 from fleetrecover.commands.shell import define_shell_function, load_node_script
 
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -50,7 +51,19 @@ DETECT = load_node_script("pod-detect.sh", FR_SETTINGS=SETTINGS, FR_CRIO=CRIO, F
 """Sets `engine` to the kubelet's container runtime."""
 
 
-KUBELET_UNIT = load_node_script("kubelet.sh", FR_STAYS_UP=limits.KUBELET_STAYS_UP)
+KUBELET_UNIT = load_node_script("kubelet.sh", FR_STAYS_UP=limits.KUBELET_STAYS_UP, FR_LOST=KUBELET_LOST)
+
+
+KUBELET_CHANGE = load_node_script(
+    "kubelet-change.sh",
+    FR_SETTINGS=SETTINGS,
+    FR_DROP_IN_DIRS=" ".join(f"{root}/systemd/system/kubelet.service.d" for root in ("/etc", "/run", "/usr/lib")),
+)
+"""Defines `list_kubelet_changes`, and needs KUBELET_UNIT."""
+
+
+STATIC_CONTAINERS = load_node_script("static-containers.sh")
+"""Defines `static_ids` and `static_pids`, and needs ENGINE."""
 
 
 MEMBER = load_node_script("pod-member.sh").rstrip()
@@ -68,9 +81,9 @@ QUERIES = (
     define_shell_function("cri", f'{CRICTL} "$@"')
     + define_shell_function("crio_pid", f'cri {_PID} "$1"')
     + define_shell_function("docker_pid", f'{_DOCKER_PID} "$1"')
-    + define_shell_function("crio_etcd_ids", f'cri ps "$@" --quiet {_OF_CRIO} | only_of_member cri inspect')
+    + define_shell_function("crio_etcd_ids", f'cri ps "$@" --quiet {_OF_CRIO} | only_of_pod etcd cri inspect')
     + define_shell_function(
-        "docker_etcd_ids", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_member docker inspect'
+        "docker_etcd_ids", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_pod etcd docker inspect'
     )
 )
 

@@ -18,6 +18,7 @@ always does. After an interruption, the marker file KUBELET tells the next scrip
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from fleetrecover import bounds, limits
@@ -34,10 +35,12 @@ from fleetrecover.commands.pod_scripts import (
     DOCKER,
     DOCKER_PREFIX,
     ENGINE,
+    KUBELET_CHANGE,
     KUBELET_UNIT,
     MANIFESTS,
     MEMBER,
     QUERIES,
+    STATIC_CONTAINERS,
     THEIRS,
 )
 from fleetrecover.commands.shell import (
@@ -67,9 +70,9 @@ ENGINE_UNIT = f"{DETECT}; case $engine in {CRIO}) unit=crio ;; {DOCKER}) unit=do
 """A line that sets `unit` to the systemd unit of the kubelet's container runtime."""
 _TAKE_OVER = 6
 """Seconds to wait for the kubelet to stop a pod."""
-_SLOW_START = 90
-"""Seconds to wait for a kubelet that starts a pod only after several requests to the API server have timed out."""
-_START_POD = limits.START_REBUILT + _SLOW_START
+_SLOW_STOP = 55
+"""Seconds in which any kubelet stops a pod, unless it keeps it: it looks for manifests every 20 s, and gives etcd 30 s."""
+_START_POD = limits.START_REBUILT + limits.SLOW_POD
 
 _READ_FUNCTIONS = (
     DIRECTORIES
@@ -84,12 +87,15 @@ _FLUSH = define_shell_function(
 _CHANGE = (
     _READ_FUNCTIONS
     + _FLUSH
+    + KUBELET_CHANGE
     + load_node_script(
         "pod-changes.sh",
         FR_KUBELET=KUBELET,
         FR_GRACE=limits.STOP_GRACE,
         FR_TAKE_OVER=_TAKE_OVER,
-        FR_SLOW_START=_SLOW_START,
+        FR_SLOW_STOP=_SLOW_STOP,
+        FR_SLOW_START=limits.SLOW_POD,
+        FR_WAITING=WAITING,
     )
 )
 
@@ -132,6 +138,11 @@ def _build_pod_action(
         undo=undo,
         shown=shown or "\n".join(lines),
     )
+
+
+def _build_start_action(name: str, lines: Sequence[str], *, undo: str = "", shown: str = "") -> Action:
+    """Build an action whose lines may end with `start_pod`."""
+    return replace(_build_pod_action(name, lines, timeout=_START_POD, undo=undo, shown=shown), awaits_kubelet=True)
 
 
 # --- reads ---
@@ -326,7 +337,7 @@ def activate_manifest(manifest_id: str, name: str, *, start: bool) -> Action:
 
     An etcd that was found stopped can only stay stopped that way, because a running kubelet starts every manifest.
     """
-    return _build_pod_action(
+    return _build_start_action(
         "start" if start else "put-container-back",
         [
             *([] if start else ["if kubelet_runs; then systemctl stop kubelet; fi"]),
@@ -335,7 +346,6 @@ def activate_manifest(manifest_id: str, name: str, *, start: bool) -> Action:
             _MOVE_TO_TARGET,
             "start_pod" if start else 'kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
         ],
-        timeout=_START_POD,
         undo=_("move the manifest out of the kubelet's directory again"),
         shown=f"mv {_ASIDE.format(manifest_file_name(name) + '…')} {_THERE.format(manifest_file_name(name))}; "
         f"systemctl {'start' if start else 'stop'} kubelet",
@@ -376,7 +386,7 @@ def deactivate_manifest(manifest_id: str, name: str) -> Action:
 
 def write_manifest(name: str, text: str, shown: str) -> Action:
     """Install a new manifest atomically, and wait for the kubelet to start it."""
-    return _build_pod_action(
+    return _build_start_action(
         f"run {name}",
         [
             'mkdir -p "$fenced_dir" "$manifests"',
@@ -387,7 +397,6 @@ def write_manifest(name: str, text: str, shown: str) -> Action:
             "flush_manifests",
             "start_pod",
         ],
-        timeout=_START_POD,
         undo=_("the manifest is removed"),
         shown=shown,
     )
@@ -487,35 +496,31 @@ def record_running_dependents(paths: RunPaths, names: Sequence[str]) -> Action:
 
 
 def restart_dependents(names: Sequence[str]) -> Action:
-    """End the containers of these static pods, and restart the kubelet.
-
-    A new kubelet starts them at once, where the old one waits up to 5 minutes for a pod that crashed during the outage.
-    """
+    """End the containers of these static pods. The kubelet starts them again, after a back-off of up to 5 minutes."""
     script = load_node_script("pod-restart-dependents.sh", FR_SHORT_GRACE=limits.SHORT_GRACE)
     return _build_pod_action(
         "start-neighbours",
-        [f"set -- {join(names)}", *_split_script_lines(script)],
+        [f"set -- {join(names)}", *_split_script_lines(STATIC_CONTAINERS + script)],
         timeout=limits.START_REBUILT,
-        shown=f"kill THEIR-PROCESSES   (of {', '.join(names)}); systemctl restart kubelet",
+        shown=f"kill THEIR-PROCESSES   (of {', '.join(names)}; the kubelet is then restarted, unless it has changed)",
     )
 
 
 def start_pod(name: str) -> Action:
     """Start a stopped container."""
-    return _build_pod_action(
+    return _build_start_action(
         "start",
         [
             f'if [ -e "$manifests"/{quote(manifest_file_name(name))} ]; then start_pod; exit 0; fi',
             f"if running_containers | cut -d' ' -f1 | grep -qxF {quote(name)}; then exit 0; fi",
             f"start_temporary {quote(name)}",
         ],
-        timeout=_START_POD,
     )
 
 
 def restart_pod(name: str) -> Action:
     """Stop a container gracefully and start it again. The kubelet restarts its own."""
-    return _build_pod_action(
+    return _build_start_action(
         "restart",
         [
             f'if [ -e "$manifests"/{quote(manifest_file_name(name))} ]; then',
@@ -526,7 +531,6 @@ def restart_pod(name: str) -> Action:
             f"  start_temporary {quote(name)}",
             "fi",
         ],
-        timeout=limits.START_REBUILT,
     )
 
 
@@ -592,7 +596,7 @@ def remove_trials(backup_root: str, prefix: str) -> Action:
 def transfer_to_kubelet(name: str) -> Action:
     """Hand a temporary container over to the kubelet, which restarts it from the same manifest."""
     file = quote(manifest_file_name(name))
-    return _build_pod_action(
+    return _build_start_action(
         "restart-policy",
         [
             f'if [ ! -e "$manifests"/{file} ]; then',
@@ -605,7 +609,6 @@ def transfer_to_kubelet(name: str) -> Action:
             "fi",
             "start_pod",
         ],
-        timeout=limits.START_REBUILT,
     )
 
 

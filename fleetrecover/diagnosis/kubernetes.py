@@ -100,11 +100,13 @@ class KubernetesHealth:
     findings: tuple[Finding, ...] = ()
     delayed: Mapping[str, Delayed] = field(default_factory=dict, kw_only=True)  # by host, where a component waits
     failed_kubelets: tuple[str, ...] = field(default=(), kw_only=True)  # their hosts
+    spared_kubelets: Mapping[str, str] = field(default_factory=dict, kw_only=True)  # why a run did not restart each
 
     @property
     def advice(self) -> str:
-        """The advice for the checks that have failed."""
-        return join_paragraphs(dict.fromkeys(check.hint for check in self.checks if not check.ok))
+        """The advice for the checks that have failed, and for the kubelets that a run did not restart."""
+        hints = dict.fromkeys(check.hint for check in self.checks if not check.ok)
+        return join_paragraphs([*hints, *self.spared_kubelets.values()])
 
 
 def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool = False) -> KubernetesHealth:

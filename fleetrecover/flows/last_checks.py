@@ -8,12 +8,15 @@ from dataclasses import replace
 from typing import Protocol
 
 from fleetrecover import limits
+from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
-from fleetrecover.commands.kubernetes import ApiServer
+from fleetrecover.commands.kubelet import PodContainers, list_pod_containers
+from fleetrecover.commands.kubernetes import API_SERVER, ApiServer
 from fleetrecover.diagnosis.kubernetes import ControlPlane, KubernetesHealth, check_api_servers
 from fleetrecover.facts import Survey
 from fleetrecover.flows.session import Environment
 from fleetrecover.language import _, format_text
+from fleetrecover.remote import probe_hosts
 from fleetrecover.snapshots.schedule import OUTDATED, hosts_without_schedule, query_schedule_statuses
 from fleetrecover.survey.kubernetes import (
     poll_api_servers,
@@ -21,6 +24,7 @@ from fleetrecover.survey.kubernetes import (
     report_api_server_wait,
     wait_for_servers_ready,
 )
+from fleetrecover.survey.reader import NodeReader
 
 _SIGHTINGS = 3
 """How many polls must find a component waiting. After its first exit it is started within a second or two anyway."""
@@ -39,7 +43,12 @@ class Starter(Protocol):
 
 
 def await_and_check_kubernetes(
-    env: Environment, last_survey: Survey, clock: Callable[[], float], *, starter: Starter | None = None
+    env: Environment,
+    last_survey: Survey,
+    clock: Callable[[], float],
+    kubelets: KubeletRestarts,
+    *,
+    starter: Starter | None = None,
 ) -> KubernetesHealth:
     """Wait for the API servers that are starting, and judge all of them. Ctrl-C ends only the wait."""
     seen = {
@@ -50,10 +59,35 @@ def await_and_check_kubernetes(
     try:
         in_time = wait_for_servers_ready(last_survey, env.transport, env.sleep, clock)
         _await_api_servers(env, last_survey, clock, starter, seen)
+        delayed = [name for name in kubelets.spared if name in seen and API_SERVER in seen[name].delayed.by_kubelet]
+        if delayed:
+            _await_back_off(env, last_survey, clock, delayed)
+            _await_api_servers(env, last_survey, clock, None, seen)
         plane = query_control_plane(last_survey, env.transport)
     except KeyboardInterrupt:  # the run has made its changes, and its result must still be recorded and shown
         in_time, plane = True, ControlPlane(seen)
-    return check_api_servers(last_survey, plane, just_recovered=in_time)
+    health = check_api_servers(last_survey, plane, just_recovered=in_time)
+    spared = {host: advice for host, advice in kubelets.spared.items() if host not in health.failed_kubelets}
+    return replace(health, spared_kubelets=spared)
+
+
+def _await_back_off(env: Environment, survey: Survey, clock: Callable[[], float], names: list[str]) -> None:
+    """Wait until the kubelets on these hosts, which may not be restarted, have started their API servers once more."""
+    probe = list_pod_containers(API_SERVER)
+
+    def list_containers(hosts: Collection[str]) -> dict[str, PodContainers]:
+        found = probe_hosts(map(survey.fleet.host, hosts), lambda host: NodeReader(host, env.transport).read(probe))
+        return {name: each for name, each in found.items() if isinstance(each, PodContainers)}
+
+    limit = limits.KUBELET_BACK_OFF + limits.SLOW_POD
+    deadline = clock() + limit
+    pending = list_containers(names)
+    with report_api_server_wait(env.transport, list(pending), limit):
+        while pending and clock() < deadline:
+            env.sleep(limits.POLL)
+            for name, containers in list_containers(pending).items():
+                if containers.has_started_since(pending[name]):
+                    del pending[name]
 
 
 def _await_api_servers(

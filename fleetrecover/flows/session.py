@@ -16,12 +16,13 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, Protocol, TypeVar
 
 from fleetrecover import limits
 from fleetrecover.apply.events import Events
+from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.apply.lease import NodeLease, build_lock_holder
 from fleetrecover.cluster.obstacles import cannot_write_run_files
 from fleetrecover.cluster.runs import run_paths
@@ -98,6 +99,7 @@ class RunHandle:
 
     journal: Journal
     token: str
+    kubelets: KubeletRestarts = field(default_factory=KubeletRestarts)
 
 
 class Flow(ABC, Generic[P, R]):

@@ -115,7 +115,10 @@ def install_kubelet(lab: HostAccess, name: str, socket: str, kubernetes_version:
     for file in Path(str(yaml.__file__)).parent.glob("*.py"):
         lab.write(name, f"{HOME}/yaml/{file.name}", file.read_bytes())
     lab.write(name, f"{HOME}/kubelet.py", Path(__file__).with_name("kubelet.py").read_bytes())
-    return f"{find_system_python()} {HOME}/kubelet.py {MANIFESTS}"
+    # The hosts see this machine's swap, and fleetrecover restarts no kubelet that does not allow it.
+    has_swap = len(Path("/proc/swaps").read_text().splitlines()) > 1
+    flags = " --fail-swap-on=false" if has_swap else ""
+    return f"{find_system_python()} {HOME}/kubelet.py {MANIFESTS}{flags}"
 
 
 def find_system_python() -> Path:

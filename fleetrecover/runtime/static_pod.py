@@ -438,7 +438,7 @@ class StaticPods(ContainerDefinitions):
         return pods.record_running_dependents(paths, names)
 
     def start_dependents(self, names: Sequence[str]) -> Action:
-        """Restart the static pods and the kubelet."""
+        """End the static pods' containers, which the kubelet starts again."""
         return pods.restart_dependents(names)
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:

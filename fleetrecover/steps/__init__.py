@@ -34,7 +34,7 @@ from fleetrecover.steps.data import (
     ResetInIsolation,
     remove_isolated_actions,
 )
-from fleetrecover.steps.dependents import ROLLING, StartDelayed, StartDependents, StartStopped, StopDependents
+from fleetrecover.steps.dependents import ROLLING, AwaitPod, StartDelayed, StartDependents, StartStopped, StopDependents
 from fleetrecover.steps.distributions import BackUpServerFiles, Rejoin
 from fleetrecover.steps.members import AddMember, DisarmAlarm, FreeSpace, Join, Promote, RemoveMember, UpdateMember
 from fleetrecover.steps.reseed import BootSeed, InstallSeed, ProveSeed, SeedData
@@ -67,6 +67,7 @@ __all__ = [
     "AddMember",
     "AssemblePair",
     "AwaitApiServer",
+    "AwaitPod",
     "AwaitQuorum",
     "BackUpData",
     "BackUpServerFiles",

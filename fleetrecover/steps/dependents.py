@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.kubernetes import start_delayed_components
+from fleetrecover.commands.kubelet import restart_running_kubelet
+from fleetrecover.commands.kubernetes import restart_delayed_containers
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
@@ -65,25 +66,28 @@ class StartStopped(Step):
 
 
 @dataclass(frozen=True)
-class StartDelayed(ActionStep):
+class StartDelayed(Step):
     """Start the control plane components that have exited during the outage, and wait for their next start."""
 
     words: ClassVar[str] = _("end the control plane's restart delay")
 
     names: tuple[str, ...]
 
-    def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (start_delayed_components(self.names),)
+    def explain(self, rt: Runtime) -> Explained:
+        title = _(
+            "as soon as etcd serves, start any of {names} that waits for its next start", names=", ".join(self.names)
+        )
+        sent = [restart_running_kubelet(), restart_delayed_containers(self.names)]
+        explained = build_explanation(title, sent, _("it has exited, and was not stopped on purpose"), "")
+        commands = (f"{explained.commands[0]}   (on RKE: docker restart NAME)",)
+        return replace(explained, commands=commands, outline=commands)
+
+
+@dataclass(frozen=True)
+class AwaitPod(Step):
+    """Wait for a kubelet that delays etcd's pod. No plan has this step: it follows an action that `awaits_kubelet`."""
+
+    words: ClassVar[str] = _("wait for the kubelet")
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.explain_actions(
-            _(
-                "as soon as etcd serves, start any of {names} that waits for its next start",
-                names=", ".join(self.names),
-            ),
-            _("it has exited, and was not stopped on purpose"),
-            rt=rt,
-        )
-
-    def describe_result(self) -> str:
-        return ", ".join(self.names)
+        return build_explanation(self.words, [restart_running_kubelet()], "", _("etcd is running"))

@@ -51,7 +51,6 @@ DEEDS: tuple[s.ActionStep, ...] = (
     s.InstallCopy(*BASE, ("etcd-q",)),
     s.PutDataBack(*BASE),
     s.StopDependents(*BASE, ("kube-apiserver",)),
-    s.StartDelayed(*BASE, ("kube-apiserver",)),
     s.NoteRestore(*BASE, {"token": "t"}),
     s.RestoreData(
         *BASE,

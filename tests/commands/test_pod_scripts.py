@@ -39,7 +39,7 @@ case $1 in
   version) [ ! -e mute ] || { echo 'dial unix /run/crio/crio.sock: connect: no such file' >&2; exit 1; }
     printf 'Version:  0.1.0\nRuntimeName:  cri-o\nRuntimeVersion:  1.33.4\n' ;;
   ps) case $2 in --all) echo 1f ;; *) if alive; then echo 1f; fi ;; esac ;;
-  inspect) [ "$6" = 1f ] || exit 1; cat etcd ;;
+  inspect) if [ "$2" = 1f ]; then cat labels; else [ "$6" = 1f ] && cat etcd; fi ;;
   images) [ "$3" != 'etcd:1' ] || echo 48a8 ;;
 esac
 """
@@ -300,6 +300,8 @@ def test_data_is_in_use_if_an_etcd_names_it_or_has_its_files_open(shell, tmp_pat
 )
 def test_of_the_dependents_only_the_api_server_gets_a_short_grace(shell, tmp_path, world, name, grace):
     """It would keep its watches open for the whole of a longer one."""
+    labels = {"uid": "5f3a", "name": f"{name}-n1", "namespace": "kube-system"}
+    (tmp_path / "labels").write_text("".join(f'"io.kubernetes.pod.{key}": "{each}"\n' for key, each in labels.items()))
     command = pods.restart_dependents([name]).command
     reporting = 'stop_process() { echo "$1 $FR_GRACE"; }\nset -- '
     done = world.ask(replace(command, script=command.script.replace("\nset -- ", f"\n{reporting}")))

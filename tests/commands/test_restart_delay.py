@@ -1,8 +1,6 @@
-"""Which control plane components count as waiting, and how they are started. The real ones: tests/e2e/test_restart_delay.py."""
+"""Which control plane components count as waiting. The real ones: tests/e2e/test_restart_delay.py."""
 
 import os
-import signal
-import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -22,11 +20,9 @@ HOST_PROCESS = (
 SYSTEMCTL = """case $1 in
   is-active) [ -e "$HOST/kubelet" ] ;;
   show) echo MainPID=$(cat "$HOST/kubelet") ;;
-  *) echo "systemctl $*" >>"$HOST/changes" ;;
 esac"""
 DOCKER = """case $1 in
   inspect) [ ! -e "$HOST/mute" ] || exit 1; if [ -e "$HOST/restarting-$6" ]; then echo true; else echo false; fi ;;
-  *) echo "docker $*" >>"$HOST/changes" ;;
 esac"""
 
 
@@ -38,8 +34,6 @@ class Host:
         (root / "manifests").mkdir()
         program(root / "bin", "systemctl", SYSTEMCTL)
         program(root / "bin", "docker", DOCKER)
-        program(root / "bin", "journalctl", "echo 'running with swap on is not supported'")
-        self.meanwhile = ":"  # what happens while a restarted kubelet is watched
 
     def create(self, *files):
         for file in files:
@@ -56,7 +50,6 @@ class Host:
 
     def run(self, command):
         script = command.script.replace(kubernetes.FIND_PROCESS, HOST_PROCESS)
-        script = script.replace('sleep "$FR_STAYS_UP"', self.meanwhile)
         for real, own in {
             "/etc/kubernetes/manifests": "manifests",
             "/var/lib/kubelet/config.yaml": "config.yaml",
@@ -74,12 +67,8 @@ class Host:
     def read(self, probe):
         return probe.parse(self.send(probe.command))
 
-    def start_delayed(self, names=COMPONENTS):
-        """Return what waits, and the commands with which it is started."""
-        self.create("changes")
-        delayed = self.read(kubernetes.read_delayed_components(names))
-        self.send(kubernetes.start_delayed_components(names).command)
-        return delayed, (self.root / "changes").read_text().splitlines()
+    def list_delayed(self, names=COMPONENTS):
+        return self.read(kubernetes.read_delayed_components(names))
 
 
 @pytest.fixture
@@ -87,17 +76,17 @@ def host(shell, tmp_path):
     return Host(shell, tmp_path)
 
 
-def test_static_pods_that_wait_get_one_restart_of_the_kubelet(host):
+def test_static_pods_without_a_process_wait_for_the_kubelet(host):
     host.run_kubelet(age=60)
     host.run_processes(MANAGER)
-    assert host.start_delayed() == (Delayed(by_kubelet=(API_SERVER, SCHEDULER)), ["systemctl restart kubelet"])
+    assert host.list_delayed() == Delayed(by_kubelet=(API_SERVER, SCHEDULER))
     server = host.read(kubernetes.query_api_server())
     assert (server.delayed.names, server.starting) == ((API_SERVER, SCHEDULER), False)
 
 
 def test_a_new_kubelet_is_left_to_start_its_pods(host):
     host.run_kubelet(age=59)
-    assert host.start_delayed() == (Delayed(), [])
+    assert host.list_delayed() == Delayed()
     assert host.read(kubernetes.query_api_server()).starting
 
 
@@ -105,24 +94,24 @@ def test_components_that_run_or_whose_manifest_was_moved_are_left_alone(host):
     host.run_kubelet(age=600)
     host.run_processes(MANAGER, SCHEDULER)
     (host.root / f"manifests/{API_SERVER}.yaml").unlink()
-    assert host.start_delayed() == (Delayed(), [])
+    assert host.list_delayed() == Delayed()
 
 
 def test_a_stopped_kubelet_is_neither_started_nor_waited_for(host):
     host.create(f"manifests/{API_SERVER}.yaml")
-    assert host.start_delayed() == (Delayed(), [])
+    assert host.list_delayed() == Delayed()
     assert not host.read(kubernetes.query_api_server()).starting
 
 
 def test_only_the_named_components_count(host):
     host.run_kubelet(age=600)
     host.run_processes(API_SERVER)
-    assert host.start_delayed([API_SERVER]) == (Delayed(), [])
+    assert host.list_delayed([API_SERVER]) == Delayed()
 
 
-def test_on_rke_only_the_containers_that_docker_will_restart_are_restarted(host):
+def test_on_rke_only_the_containers_that_docker_will_restart_count(host):
     host.create("rke", f"restarting-{API_SERVER}")
-    assert host.start_delayed() == (Delayed(by_docker=(API_SERVER,)), [f"docker restart {API_SERVER}"])
+    assert host.list_delayed() == Delayed(by_docker=(API_SERVER,))
 
 
 @pytest.mark.parametrize(
@@ -143,37 +132,6 @@ def test_a_control_plane_without_a_static_pod_or_rkes_containers_is_plain(host, 
     host.create(*files)
     host.run_processes(API_SERVER)
     assert host.send(Command("machine", kubernetes.DETECT)).text == f"api-server={kind}\n"
-
-
-@pytest.mark.parametrize("meanwhile", ['rm "$HOST/kubelet"', 'echo 7 >"$HOST/kubelet"'], ids=["exits", "crash-loops"])
-def test_a_kubelet_that_does_not_stay_up_fails_its_restart_with_its_last_line(host, meanwhile):
-    host.run_kubelet(age=600)
-    host.meanwhile = meanwhile
-    done = host.run(kubernetes.start_delayed_components(COMPONENTS).command)
-    assert done.returncode == 1 and b"exited after its restart; it last logged: running with swap" in done.stderr
-
-
-@pytest.mark.parametrize(
-    ("missing", "age", "ending"),
-    [
-        ("", 10**6, signal.SIGKILL),
-        ("", 0, signal.SIGTERM),
-        ("kubelet", 10**6, signal.SIGTERM),
-        (f"manifests/{API_SERVER}.yaml", 10**6, signal.SIGTERM),
-    ],
-)
-def test_an_api_server_is_ended_only_if_it_is_old_and_its_kubelet_will_start_it_again(host, missing, age, ending):
-    host.run_kubelet(age=age)
-    host.run_processes(API_SERVER)
-    if missing:
-        (host.root / missing).unlink()
-    with subprocess.Popen(["sleep", "100"]) as server:
-        (host.root / "pid").write_text(str(server.pid))
-        try:
-            host.send(kubernetes.end_api_server(restarts_kubelet=False).command)
-        finally:
-            server.terminate()
-    assert server.returncode == -ending and not (host.root / "changes").exists()
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from fleetrecover.commands.pod_scripts import MANIFESTS
+from fleetrecover.lab import kubelets
 from fleetrecover.lab.control_plane import API_SERVER, CONTROLLER_MANAGER, create_api_client
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
@@ -80,12 +81,13 @@ def test_a_kubelet_that_refuses_its_restart_fails_no_recovery_and_the_printed_li
     """The outage is an alarm, so no member is started."""
     lab, tool = control_plane(fleet, "static-pod")
     etcd, drop_in = lab.client().connect("etcd1"), "/run/systemd/system/kubelet.service.d/refuse.conf"
+    lab.write("etcd1", drop_in, b"[Unit]\nRefuseManualStop=yes\n")
+    # The kubelet starts after the drop-in is written, and so counts as unchanged.
+    lab.shell("etcd1", "systemctl restart kubelet; systemctl daemon-reload")
     crash_api_server(lab, 6)  # 160 s
     member = etcd.request("POST", "/v3/maintenance/status", {})["header"]["member_id"]
     etcd.request("POST", "/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": "NOSPACE"})
-    lab.write("etcd1", drop_in, b"[Unit]\nRefuseManualStop=yes\n")
     try:
-        lab.shell("etcd1", "systemctl daemon-reload")
         ran = recover(lab, tool)
     finally:
         lab.shell("etcd1", f"rm {drop_in}; systemctl daemon-reload")
@@ -96,16 +98,14 @@ def test_a_kubelet_that_refuses_its_restart_fails_no_recovery_and_the_printed_li
 
 @contextmanager
 def kubelet_that_cannot_start(lab):
-    """The running kubelet is not affected."""
-    drop_in = "/run/systemd/system/kubelet.service.d/upgraded.conf"
-    lab.write(
-        "etcd1", drop_in, b"[Service]\nRestart=no\nExecStart=\nExecStart=/bin/sh -c 'echo Error: swap is on; exit 1'\n"
-    )
+    """The running mock is not affected, and does not count as changed, since its program is Python."""
+    script = f"{kubelets.HOME}/kubelet.py"
+    lab.shell("etcd1", f"mv {script} {script}.good")
+    lab.write("etcd1", script, b"raise SystemExit('Error: bad checkpoint')\n")
     try:
-        lab.shell("etcd1", "systemctl daemon-reload")
         yield
     finally:
-        lab.shell("etcd1", f"rm {drop_in}; systemctl daemon-reload")
+        lab.shell("etcd1", f"mv {script}.good {script}")
 
 
 @types(manual.start_unit)
@@ -126,7 +126,9 @@ def test_a_kubelet_that_a_restore_or_its_undo_has_lost_is_named_and_a_stopped_on
                 screens = [tool.run(*words, "--yes", lab.name), tool.run("diagnose"), tool.run("verify")]
             for ran in screens:
                 print(ran.err, ran.out)
-                assert ran.code == 10 and "kubelet on etcd1 has failed: Error: swap is on" in " ".join(ran.out.split())
+                assert ran.code == 10 and "kubelet on etcd1 has failed: Error: bad checkpoint" in " ".join(
+                    ran.out.split()
+                )
             assert result in screens[0].out
             type_lines(screens[-1].out)
             assert lab.shell("etcd1", "systemctl is-active kubelet").strip() == "active"

@@ -156,7 +156,7 @@ def test_three_api_servers_are_spared_by_a_repair_and_return_after_a_restore_and
     assert all(old != new for old, new in zip(before, cluster.api_server_pids(), strict=True))
 
     cluster.lose_disks("etcd2", "etcd3")
-    killed(lab, Point("StartOriginal", "etcd1", "end-api-server"), "recover")
+    killed(lab, Point("StartOriginal", "etcd1", "restart-kubelet"), "recover")
     for host in ("etcd2", "etcd3"):  # their turns had not come, and the API servers need etcd but no further run
         lab.shell(host, "cd /etc/kubernetes && mv manifests.fleetrecover/etcd.*.yaml manifests/etcd.yaml")
         lab.shell(host, "systemctl start kubelet")

@@ -27,6 +27,7 @@ from fleetrecover.commands import (
     history,
     inspect,
     kept,
+    kubelet,
     kubernetes,
     login_shell,
     node_programs,
@@ -275,8 +276,12 @@ def _probes() -> Iterator[Made]:
     yield "missing_programs", node_programs.find_missing_programs()
     yield "api_server", kubernetes.query_api_server()
     yield "delayed_components", kubernetes.read_delayed_components(kubernetes.COMPONENTS)
-    yield "start_delayed", kubernetes.start_delayed_components(kubernetes.COMPONENTS)
-    yield "end_api_server", kubernetes.end_api_server(restarts_kubelet=True)
+    yield "start_delayed", kubernetes.restart_delayed_containers(kubernetes.COMPONENTS)
+    yield "kubelet_change", kubelet.read_kubelet_change()
+    yield "pod_containers", kubelet.list_pod_containers(kubernetes.API_SERVER)
+    yield "restart_kubelet", kubelet.restart_running_kubelet()
+    yield "restart_kubelet for etcd", kubelet.restart_kubelet_for_etcd(kills_api_server=True)
+    yield "end_api_server", kubelet.kill_api_server()
     yield "controller_manager", kubernetes.read_controller_manager_state()
     yield "pause_controllers", kubernetes.pause_controllers("fleetrecover undelete --namespace shop")
     yield "renew_pause", kubernetes.renew_pause("token")

@@ -114,7 +114,11 @@ def run_step(step, answers):
     transport = FakeTransport({host: {"*": b"", **answers.get(host, {})} for host in HOSTS})
     survey = on_kubeadm(stopped_survey(3, wiped=0))
     Driver(survey, transport, "token", mock.Mock(), mock.Mock(), handlers=UNDO).call_step_handler(step)
-    return [(each.host, each.name, "restart kubelet" in each.command.display_text) for each in transport.asked]
+    return [
+        (each.host, each.name, "restart kubelet" in each.command.display_text)
+        for each in transport.asked
+        if not each.command.in_place
+    ]
 
 
 STARTS = [put_back("n1"), start_of("n1", "nothing")]
@@ -129,10 +133,10 @@ def test_a_kubelet_that_starts_etcd_at_once_is_left_alone(step):
 def test_a_member_that_starts_alone_gets_the_same_help(monkeypatch):
     monkeypatch.setattr("fleetrecover.apply.start.wait_healthy", mock.Mock())
     alone = replace(STARTS[1], waits_for="health", ends_api_servers_on=("n1",))
-    assert ("n1", "end-api-server", True) in run_step(alone, {"n1": {"offer-manifest": "waiting"}})
+    assert ("n1", "restart-kubelet", True) in run_step(alone, {"n1": {"offer-manifest": "waiting"}})
 
 
-OWN, OTHER = ("n1", "end-api-server", True), ("n2", "end-api-server", False)
+OWN, OTHER = ("n1", "restart-kubelet", True), ("n2", "end-api-server", False)
 
 
 @pytest.mark.parametrize("step", STARTS)
@@ -191,7 +195,7 @@ def test_members_with_the_initial_corruption_check_start_one_at_a_time(servers, 
     driver.call_step_handler(replace(STARTS[1], ends_api_servers_on=servers))
     assert any(others_must_wait) == takes_turns and len(set(others_must_wait)) <= 1
     assert not driver.start_turn.locked()
-    assert any(each.name == "end-api-server" for each in transport.asked) == bool(servers)
+    assert any(each.name == "restart-kubelet" for each in transport.asked) == bool(servers)
 
 
 def test_a_container_with_the_initial_corruption_check_is_just_started():

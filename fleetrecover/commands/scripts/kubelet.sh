@@ -5,13 +5,21 @@ last_kubelet_line() {
   journalctl --quiet --boot --output cat --lines 1 _SYSTEMD_UNIT=kubelet.service 2>/dev/null | cut -c 1-300 |
     sed '1!d; s/^/; it last logged: /'
 }
+# Field 22 of /proc/PID/stat is the start of the process $1, in hundredths of a second since the boot (proc(5)).
+start_ticks() { sed 's/.*) //' "$1/stat" 2>/dev/null | cut -d ' ' -f 20; }
+is_younger_than() {
+  read -r uptime _ </proc/uptime
+  ticks=$(start_ticks "$2")
+  [ -n "$ticks" ] && [ $((${uptime%%.*} - ticks / 100)) -lt "$1" ]
+}
 # systemctl succeeds once the program has forked. A kubelet that has run for months may reject its settings a moment later.
-# $1 may say what that means for the caller.
 restart_kubelet() {
-  systemctl restart kubelet || return 1
+  if kubelet_runs; then failure='has exited after its restart'; else failure='does not start etcd'; fi
+  # It also fails if systemd refuses the restart, and then the old kubelet still runs.
+  systemctl restart kubelet || ! kubelet_runs || return 1
   new_pid=$(kubelet_pid)
   sleep "$FR_STAYS_UP"
   if kubelet_runs && [ "$(kubelet_pid)" = "$new_pid" ]; then return 0; fi
-  echo "the kubelet ${1:-has exited after its restart}$(last_kubelet_line)" >&2
-  return 1
+  echo "the kubelet $failure$(last_kubelet_line)" >&2
+  return "$FR_LOST"
 }

@@ -23,21 +23,24 @@ remove_temporary() {
 resume_kubelet() {
   if [ -e "$fenced_dir/$FR_KUBELET" ] || ! kubelet_runs; then systemctl start kubelet; rm -f "$fenced_dir/$FR_KUBELET"; fi
 }
+centiseconds() { sed 's/ .*//; s/[.]//' /proc/uptime; }
+await_exit() {
+  deadline=$(($(centiseconds) + $1 * 100))
+  while kubelet_runs && [ -n "$(kubelet_etcd_pids)" ] && [ "$(centiseconds)" -lt "$deadline" ]; do sleep 0.2; done
+  [ -z "$(kubelet_etcd_pids)" ]
+}
 stop_kubelet_etcd() {
   # The kubelets of Docker's years may start a removed pod's container once more, so seeing it stop proves nothing.
   if [ "$engine" != "$FR_DOCKER" ]; then
-    tries=0
-    while kubelet_runs && [ -n "$(kubelet_etcd_pids)" ] && [ "$tries" -lt $((FR_TAKE_OVER * 5)) ]; do
-      sleep 0.2; tries=$((tries + 1))
-    done
-    if [ -z "$(kubelet_etcd_pids)" ]; then return 0; fi
+    if await_exit "$FR_TAKE_OVER"; then return 0; fi
+    # A kubelet that has changed may not start again, so it gets all the time that it can need to stop the pod.
+    if [ -n "$(list_kubelet_changes)" ] && await_exit "$FR_SLOW_STOP"; then return 0; fi
   fi
   if kubelet_runs; then : >"$fenced_dir/$FR_KUBELET"; flush_manifests; systemctl stop kubelet; fi
   kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
   if [ -e "$fenced_dir/$FR_KUBELET" ]; then resume_kubelet; fi
   [ -z "$(kubelet_etcd_pids)" ]
 }
-centiseconds() { sed 's/ .*//; s/[.]//' /proc/uptime; }
 # Waits until etcd runs, or the kubelet has made a new container for it. The caller asks etcd whether it stays up.
 await_container() {
   deadline=$(($(centiseconds) + $1 * 100))
@@ -46,13 +49,12 @@ await_container() {
     sleep 0.2
   done
 }
+# Prints $FR_WAITING if the kubelet delays the pod. Whether it may be restarted depends on the other hosts too.
 start_pod() {
   earlier_ids=$(kubelet_etcd_ids)
   resume_kubelet
   # A kubelet looks for manifests every 20 s. It delays a crashing pod by up to 5 minutes, which only its restart ends.
   # Without an API server, kubelet 1.20.3 needs 50 s to start a pod, and an early restart would begin those again.
   if [ "$engine" = "$FR_DOCKER" ]; then patience=$FR_SLOW_START; else patience=25; fi
-  if await_container "$patience"; then return 0; fi
-  restart_kubelet 'does not start etcd' || exit 1
-  await_container "$FR_SLOW_START" || { echo "the kubelet does not start etcd$(last_kubelet_line)" >&2; exit 1; }
+  await_container "$patience" || echo "$FR_WAITING"
 }

@@ -31,7 +31,7 @@ elif [ "$engine" = "$FR_CRIO" ]; then
 else
   ctr_k8s() { ctr --namespace k8s.io "$@"; }
   engine_responds() { ctr_k8s tasks ls >/dev/null; }
-  kubelet_etcd_ids() { ctr_k8s containers ls -q "$FR_THEIRS" | only_of_member ctr_k8s containers info; }
+  kubelet_etcd_ids() { ctr_k8s containers ls -q "$FR_THEIRS" | only_of_pod etcd ctr_k8s containers info; }
   has_image() { [ -n "$(ctr_k8s images ls -q "name==$1")" ]; }
   running_containers() { ctr_k8s tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
   kubelet_etcd_pids() {

@@ -8,7 +8,7 @@ find_pids() {
   "$FR_CRIO":) crio_etcd_ids | while read -r id; do crio_pid "$id"; done ;;
   "$FR_CRIO":*) podman inspect --format "{{.State.Pid}}" "$temporary" ;;
   *)
-    ids=${temporary:-$(ctr -n k8s.io c ls -q "$FR_THEIRS" | only_of_member ctr -n k8s.io c info)}
+    ids=${temporary:-$(ctr -n k8s.io c ls -q "$FR_THEIRS" | only_of_pod etcd ctr -n k8s.io c info)}
     ctr -n k8s.io t ls | while read -r id pid state; do
       if [ "$state" = RUNNING ] && echo "$ids" | grep -qxF "$id"; then echo "$pid"; fi
     done

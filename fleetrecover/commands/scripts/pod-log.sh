@@ -13,7 +13,7 @@ labels_of_log() {
 }
 # shellcheck disable=SC2012,SC2046  # the kubelet's paths have no blanks
 log_from_files() {
-  latest=$(ls -t /var/log/pods/kube-system_etcd*/etcd/*.log 2>/dev/null | only_of_member labels_of_log | head -n 1)
+  latest=$(ls -t /var/log/pods/kube-system_etcd*/etcd/*.log 2>/dev/null | only_of_pod etcd labels_of_log | head -n 1)
   [ -n "$latest" ] || return 0
   pod=${latest%/etcd/*}
   set -- $(ls -t "$pod"/etcd/*.log | oldest_first)

@@ -296,6 +296,7 @@ class RecoveryRun:
             outcomes=self.outcomes,
             handlers={**RECOVER, AssemblePair: assemble_database_and_wal},
             cache=self.env.cache,
+            kubelets=self.handle.kubelets,
         )
         driver.is_expendable = lambda host: self._can_continue_without({host, *driver.lost})
         return driver
@@ -485,11 +486,12 @@ class RecoveryRun:
         kubernetes = KubernetesHealth()
         if not self.options.undoes:  # an undo has stopped the API servers, and starts them afterwards
             kubernetes = await_and_check_kubernetes(
-                self.env, latest_survey, self.env.clock, starter=self._control_plane
+                self.env, latest_survey, self.env.clock, self.handle.kubelets, starter=self._control_plane
             )
         delayed = {**self._control_plane.failed, **kubernetes.delayed}
+        has_own_advice = {*kubernetes.failed_kubelets, *kubernetes.spared_kubelets}
         delays = delayed_components_advice(
-            latest_survey, {host: each for host, each in delayed.items() if host not in kubernetes.failed_kubelets}
+            latest_survey, {host: each for host, each in delayed.items() if host not in has_own_advice}
         )
         conclusion = with_kubernetes_health(predict_final_conclusion(latest_survey, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
@@ -499,6 +501,8 @@ class RecoveryRun:
         remaining = self.describe_remaining_work(survey, latest_survey, plan, conclusion)
         if self._lacks_hosts(plan, conclusion):  # otherwise that advice is among the conclusion's
             remaining = join_paragraphs([kubernetes.advice, remaining])
+        else:
+            delays += kubernetes.spared_kubelets.values()
         # `clean` refuses until every host is a member.
         can_clean = outcome == "recovered" and not absent_hosts and not self.options.undoes
         return RecoveryReport(

@@ -79,7 +79,7 @@ class _Clean(Flow[CleanPlan, UndoReport]):
         return {"plan": stages_document(seen.survey, seen.plan.stages)}
 
     def apply_plan(self, seen: Observation[CleanPlan], handle: RunHandle) -> UndoReport:
-        driver = build_undo_driver(self.env, seen.survey, handle.token, handle.journal)
+        driver = build_undo_driver(self.env, seen.survey, handle)
         failed = driver.run_stages_despite_failures(seen.plan.stages)
         if failed:
             raise StoppedPartWay(

@@ -64,7 +64,7 @@ from fleetrecover.planning.undo.revision import (
     list_raising_runs_to_undo,
 )
 from fleetrecover.records.documents import stages_document
-from fleetrecover.records.journal import Journal, find_original_run, list_continuation_runs
+from fleetrecover.records.journal import find_original_run, list_continuation_runs
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import probe_hosts
 from fleetrecover.snapshots.marks import release_marks_of_undone_restore
@@ -210,14 +210,14 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             survey, plan = self.plan_next_undo(take_survey(env.fleet, env.transport), seen.run)
             lowers_revision = bool(problem)
             notes += [_("the revision could not be raised: {problem}", problem=problem)] if problem else []
-        driver = build_undo_driver(env, survey, handle.token, handle.journal)
+        driver = build_undo_driver(env, survey, handle)
         failed = driver.run_stages_despite_failures(plan.stages)
         with _advise_restarts_on_error(is_needed=lowers_revision):
             report = _verify_undo_and_report(env, plan, driver, failed)
         if seen.plan.changes_members and seen.plan.kind == RESTORE:
             release_marks_of_undone_restore(seen.survey, env.transport, env.events, seen.run)
         if seen.plan.changes_members:
-            report = _await_cluster(env, plan, report)
+            report = _await_cluster(env, plan, report, handle)
         return replace(
             report,
             notes=(*report.notes, *notes),
@@ -232,7 +232,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
     def raise_revision(self, survey: Survey, plan: u.UndoPlan, handle: RunHandle, outcomes: list[StepResult]) -> str:
         """Run the plan up to and including its stage RAISE. Return why that has failed and left nothing behind, or ""."""
         env = self.env
-        driver = build_undo_driver(env, survey, handle.token, handle.journal)
+        driver = build_undo_driver(env, survey, handle)
         failed = driver.run_stages_despite_failures(list(takewhile(lambda stage: stage.name != RAISE, plan.stages)))
         outcomes += driver.outcomes
         if failed:
@@ -255,7 +255,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
     ) -> StoppedPartWay:
         """Return the error for a recovery that failed after clients could write. If they can, Kubernetes is started first."""
         dependents = [stage for stage in plan.stages if stage.name == "neighbours" and survey.healthy_nodes]
-        build_undo_driver(self.env, survey, handle.token, handle.journal).run_stages_despite_failures(dependents)
+        build_undo_driver(self.env, survey, handle).run_stages_despite_failures(dependents)
         message = _("the old data is back with a raised revision; still to do: {rest}", rest=error.problem)
         away = {
             node.name: Unreachable(node.name, u.why_unreachable(node))
@@ -272,7 +272,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         with open_run_journal(
             survey.fleet.cluster, run, self.command, {"survivor": plan.survivor}, self.stopped
         ) as journal:
-            driver = build_undo_driver(self.env, survey, handle.token, handle.journal)
+            driver = build_undo_driver(self.env, survey, handle)
             failed = driver.run_stages_despite_failures(u.suffix_stage_names_with_run(plan))
             report = _verify_undo_and_report(self.env, replace(plan, away={}), driver, failed, only=plan.nodes)
             journal.write("end", **self.build_end_record(report))
@@ -472,7 +472,7 @@ def _verify_undo_and_report(
     )
 
 
-def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport) -> UndoReport:
+def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport, handle: RunHandle) -> UndoReport:
     """Wait for a leader and then for the API servers, and add both to the report.
 
     Raises CheckFailed if there is no leader, although there was one before the run.
@@ -482,7 +482,8 @@ def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport) -
     for __ in range(int(timeout / limits.POLL)):
         survey = take_survey(env.fleet, env.transport, logs=False)
         if survey.healthy_nodes:
-            return replace(report, is_available=True, kubernetes=await_and_check_kubernetes(env, survey, env.clock))
+            kubernetes = await_and_check_kubernetes(env, survey, env.clock, handle.kubelets)
+            return replace(report, is_available=True, kubernetes=kubernetes)
         running = [node for node in survey.nodes if node.running_containers]
         if (not plan.was_available and len(running) < quorum(len(survey.nodes))) or env.clock() > deadline:
             break
@@ -495,17 +496,18 @@ def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport) -
     return replace(report, is_available=False)
 
 
-def build_undo_driver(env: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
+def build_undo_driver(env: UndoEnvironment, survey: Survey, handle: RunHandle) -> Driver:
     """Return a driver for the steps of an undo or a clean, which cannot themselves be undone."""
     driver = Driver(
         survey=survey,
         transport=env.transport,
-        token=token,
-        journal=journal,
+        token=handle.token,
+        journal=handle.journal,
         events=env.events,
         sleep=env.sleep,
         clock=env.clock,
         handlers=UNDO,
+        kubelets=handle.kubelets,
     )
     driver.undoable = False
     return driver

@@ -9,6 +9,7 @@ import pytest
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
+from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.kubernetes import COMPONENTS, Delayed
 from fleetrecover.diagnosis.kubernetes import check_api_servers, delayed_components_advice
@@ -126,22 +127,25 @@ class Ending:
         servers = servers or ",".join(each.client_urls[0] for each in members)
         answers = [f"etcd-servers={servers}\n{each}" for each in answers]
         self.transport = FakeTransport({"n1": {"api-server": answers, "delayed": DELAYED, "*": b"", **more}})
+        self.kubelets = KubeletRestarts()
         self.starter = ControlPlaneStarter(self.build_driver)
         self.starter.add_plan(self.survey, plan_for_survey(with_api_servers(stopped_survey(3, wiped=0), "n1")))
 
     def build_driver(self, survey):
-        return Driver(survey, self.transport, "token", mock.Mock(), mock.Mock(), handlers=RECOVER)
+        return Driver(
+            survey, self.transport, "token", mock.Mock(), mock.Mock(), handlers=RECOVER, kubelets=self.kubelets
+        )
 
     def sleep(self, seconds):
         self.now += seconds
 
     def wait(self):
         env = SimpleNamespace(transport=self.transport, sleep=self.sleep)
-        return await_and_check_kubernetes(env, self.survey, lambda: self.now, starter=self.starter)
+        return await_and_check_kubernetes(env, self.survey, lambda: self.now, self.kubelets, starter=self.starter)
 
     @property
     def starts(self):
-        return sum(each.name == "start-delayed" for each in self.transport.asked)
+        return sum(each.name == "restart-kubelet" for each in self.transport.asked)
 
 
 def test_an_api_server_that_is_starting_is_waited_for_and_its_403_is_not_reported():
@@ -198,12 +202,22 @@ def test_a_host_gets_one_attempt_and_none_while_nothing_waits():
 
 
 def test_a_failed_start_raises_nothing_and_leaves_the_line_to_type():
-    ending = Ending([DELAYED], **{"start-delayed": failed(1, "Operation refused")})
+    ending = Ending([DELAYED], **{"restart-kubelet": failed(1, "Operation refused")})
     health = ending.wait()
     assert all(check.ok for check in health.checks) and ending.now < limits.API_SERVER
     assert ending.starter.failed == health.delayed == {"n1": Delayed(by_kubelet=COMPONENTS[:1])}
     [line] = delayed_components_advice(ending.survey, health.delayed)
     assert "systemctl restart kubelet" in line
+
+
+@pytest.mark.parametrize(
+    ("containers", "is_limit_reached"), [(["old\n"] * 9 + ["old\nnew\n"], False), (["old\n"], True)]
+)
+def test_the_back_off_of_a_changed_kubelet_is_waited_for_until_its_next_attempt(containers, is_limit_reached):
+    ending = Ending([DELAYED], **{"kubelet-change": "swap\n", "pod-containers": containers})
+    health = ending.wait()
+    assert (ending.starts, ending.now > limits.KUBELET_BACK_OFF) == (0, is_limit_reached)
+    assert ending.now >= 9 * limits.POLL and "swap is on" in health.advice
 
 
 def test_verify_names_the_line_that_ends_a_delay():

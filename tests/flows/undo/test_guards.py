@@ -82,7 +82,10 @@ def await_leader(monkeypatch, *, running, was_available, elected_at=float("inf")
     monkeypatch.setattr(flow, "await_and_check_kubernetes", lambda *_: None)
     env = flow.UndoEnvironment(None, None, None, None, sleep, lambda: time.now)
     report = flow._await_cluster(
-        env, plan_on("etcd1", was_available=was_available), flow.UndoReport("r1", "undone", ())
+        env,
+        plan_on("etcd1", was_available=was_available),
+        flow.UndoReport("r1", "undone", ()),
+        flow.RunHandle(None, "t"),
     )
     return report.is_available, time.now
 
