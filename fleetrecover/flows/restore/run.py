@@ -195,6 +195,7 @@ class RestoreRun:
             sleep=self.env.sleep,
             clock=self.env.clock,
             outcomes=self.outcomes,
+            kubelets=self.handle.kubelets,
             handlers={**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(_trial_boot_with_hint, auth=auth)},
             refusals={**REFUSALS, **commands.REFUSALS},
         )
@@ -240,7 +241,7 @@ class RestoreRun:
         remaining = self._prepare_remaining_work(survey, latest_survey, plan)
         schedules = query_missing_schedules(self.env, latest_survey) if closed else ""
         kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
-        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.env.clock)
+        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.env.clock, self.handle.kubelets)
         later_runs = map(describe_continuation_run, self._left_out.later_runs)
         return RestoreReport(
             run=plan.run,
