@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from fleetrecover import limits
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import flush_path, quote
+from fleetrecover.commands.shell import define_shell_function, flush_path, flush_tree, load_node_script, quote
 from fleetrecover.facts import ROLE_LABEL, Role
 from fleetrecover.language import _, join_text
 from fleetrecover.model import Command
@@ -47,6 +47,12 @@ REFUSALS: Mapping[int, str] = {
     MADE_ANEW: "the unit has recreated the container",
     DOES_NOT_START: "the unit does not start",
 }
+
+_DEPENDENTS_FILE = "fleetrecover-stopped"
+DEPENDENTS = define_shell_function("flush_dependents", flush_tree('"$1"')) + load_node_script(
+    "unit-dependents.sh", FR_UNIT_DIR=SETTINGS, FR_DEPENDENTS=_DEPENDENTS_FILE, FR_READY=int(limits.SOON)
+)
+"""Shell functions for the units that systemd stops along with another."""
 
 _ROLE = "{{index .Config.Labels " + json.dumps(ROLE_LABEL) + "}}"
 _PLAIN = re.compile(r"/[A-Za-z0-9/._@:+-]+")
@@ -139,6 +145,8 @@ def stop_unit(
     lines: list[str] = [
         f"systemctl show -p DropInPaths -- {quote(unit)} | grep -qF {quote(blocking_drop_in_path(unit))} || exit {NOT_HELD}",
         f"[ -e {quote(paths.path_of('fenced'))} ] || exit {NOT_HELD}",
+        DEPENDENTS,
+        f"record_dependents {quote(unit)}",  # before its container exits, which already stops the units that are bound to it
     ]
     for container, aside, paused in containers:
         cid = quote(container)
@@ -217,6 +225,8 @@ def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bo
             f"    echo {STARTED} ;;",
             "  esac",
             "fi",
+            DEPENDENTS,
+            f"settle_dependents {quote(unit)}",
             f"rm -f {quote(target)}",
             f"rmdir {quote(posixpath.dirname(target))} {quote(paths.root)} 2>/dev/null || true",
             "systemctl daemon-reload",
@@ -225,3 +235,19 @@ def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bo
         undo=_("write {target} again, as before", target=target),
         shown=f"rm {paths.path_of('fenced')}; systemctl start {unit}, where it ran before; rm {target}; systemctl daemon-reload",
     )
+
+
+def settle_dependent_units() -> Action:
+    """Start the units that systemd has stopped along with one that is active again, and delete their record."""
+    return _build_unit_action(
+        "settle-dependents",
+        [
+            DEPENDENTS,
+            f"for record in {SETTINGS}/*.d/{_DEPENDENTS_FILE}; do",
+            '  unit=${record%.d/*}; settle_dependents "${unit##*/}"',
+            "done",
+        ],
+        timeout=limits.UNIT,
+        undo="",
+        shown="systemctl start UNIT, for each that was stopped along with etcd",
+    ).with_outline()
