@@ -30,7 +30,7 @@ from fleetrecover.commands.distributions import ETCDCTL_BY_CURL
 from fleetrecover.commands.paths import RUN_DROP_IN, RunPaths
 from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.shell import define_shell_function, flush_path, flush_tree, join, load_node_script, quote
-from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
+from fleetrecover.commands.units import DEPENDENTS, DOES_NOT_START, RUNS_ON, SETTINGS
 from fleetrecover.etcd.output import NEXT_LOG
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -59,13 +59,17 @@ LIBRARY = load_node_script(
 )
 """Shell functions for every script here. They avoid `systemctl show --value`, which needs systemd 230."""
 
-CHANGES = define_shell_function("flush", flush_tree('"$1"')) + load_node_script(
-    "service-changes.sh",
-    FR_OPENED=OPENED,
-    FR_GRACE=limits.STOP_GRACE,
-    FR_RUNS_ON=RUNS_ON,
-    FR_DOES_NOT_START=DOES_NOT_START,
-    FR_NAME_TAKEN=NAME_TAKEN,
+CHANGES = (
+    define_shell_function("flush", flush_tree('"$1"'))
+    + DEPENDENTS
+    + load_node_script(
+        "service-changes.sh",
+        FR_OPENED=OPENED,
+        FR_GRACE=limits.STOP_GRACE,
+        FR_RUNS_ON=RUNS_ON,
+        FR_DOES_NOT_START=DOES_NOT_START,
+        FR_NAME_TAKEN=NAME_TAKEN,
+    )
 )
 
 
@@ -195,6 +199,7 @@ def stop_dependent_services(paths: RunPaths, names: Sequence[str]) -> Action:
         f"for service in {' '.join(map(quote, names))}; do",
         '  case $(unit_property "$service.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac',
         f'  grep -qxF "$service" {target} || {{ echo "$service" >>{target}; {flush_path(paths.root)}; }}',
+        '  record_dependents "$service.service"',
         '  systemctl stop -- "$service.service"',
         "done",
         timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
@@ -204,12 +209,15 @@ def stop_dependent_services(paths: RunPaths, names: Sequence[str]) -> Action:
 
 
 def start_dependent_services(names: Sequence[str]) -> Action:
-    """Start the named services in order."""
+    """Start the named services in order, and then the units that systemd has stopped along with them."""
+    starts = [f"systemctl start -- {quote(name)}.service" for name in names]
     return _build_service_action(
         "start-neighbours",
-        *(f"systemctl start -- {quote(name)}.service" for name in names),
+        *starts,
+        *(f"start_dependents {quote(name)}.service" for name in names),
         timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=_("they are stopped again"),
+        shown="\n".join(starts),
     )
 
 

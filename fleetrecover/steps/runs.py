@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field, replace
 from typing import ClassVar
 
-from fleetrecover.commands import actions, restore, seed
+from fleetrecover.commands import actions, restore, seed, units
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.bump import BUMPED
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Proof, RunManifest
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import ActionStep, Explained, reunite_wal_actions
+from fleetrecover.steps.base import ActionStep, Explained, Step, reunite_wal_actions
 
 
 @dataclass(frozen=True)
@@ -40,6 +40,12 @@ class OpenRun(ActionStep):
         return self.paths.root
 
 
+def _closing_actions(step: Step, rt: Runtime) -> tuple[Action, ...]:
+    """Return what is due before a run is closed. A unit that starts a container settles its dependents at its release."""
+    dependents = (units.settle_dependent_units(),) if rt.name == "systemd" else ()
+    return (*reunite_wal_actions(step, rt), *dependents)
+
+
 @dataclass(frozen=True)
 class FinishRun(ActionStep):
     """Mark the run as finished on the node. `proof` is the proof of its reset, if it had one."""
@@ -51,7 +57,7 @@ class FinishRun(ActionStep):
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         proof = asdict(self.proof) if self.proof is not None else None
         staged = (seed.remove_temporary_copy(self.paths, BUMPED),) if self.proof is not None and self.proof.bump else ()
-        return (*reunite_wal_actions(self, rt), *staged, actions.mark_run_state(self.paths, "finished", proof))
+        return (*_closing_actions(self, rt), *staged, actions.mark_run_state(self.paths, "finished", proof))
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(_("mark the run as finished"), _("the final verification passed"), rt=rt)
@@ -174,7 +180,7 @@ class MarkUndone(ActionStep):
     words: ClassVar[str] = _("mark the run as undone")
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (*reunite_wal_actions(self, rt), actions.mark_run_state(self.paths, "undone"))
+        return (*_closing_actions(self, rt), actions.mark_run_state(self.paths, "undone"))
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(_("mark the run as undone"), rt=rt)

@@ -35,6 +35,7 @@ hurry_unit() {
 }
 stop_unit() {
   if is_loaded "$1"; then
+    record_dependents "$1"
     [ -z "${kill_after:-}" ] || hurry_unit "$1"
     systemctl stop -- "$1"
   fi
@@ -55,6 +56,7 @@ start_unit() {
   [ "$(unit_property "$1" SubState)" != auto-restart ] || verb=restart
   # systemd counts it as started once it has quorum, which may need the other members
   systemctl "$verb" --no-block -- "$1"
+  start_dependents "$1"
   tries=0
   # a unit that exits at once is restarted or has failed; the caller reads its state
   until pid=$(unit_property "$1" MainPID); [ "${pid:-0}" != 0 ] ||
