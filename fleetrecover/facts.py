@@ -418,7 +418,9 @@ class RunDir:
     reset: bool = False
     finished: bool = False
     undone: bool = False
-    undoing: bool = False  # an undo began here and has not ended; this overrides `finished`
+    undoing: bool = False  # an undo is open here; in a whole survey this overrides `finished`
+    undo_raises: bool | None = None  # whether that undo has planned to raise the revision; None if not recorded
+    idle_undo: bool = False  # in place of `undoing`, if that undo has begun on no host: see `resolve_open_undos`
     proof: Proof | None = None
     bytes: int = 0
     wal_bytes: int = 0  # backups next to a separate WAL directory; included in `bytes`
