@@ -416,7 +416,7 @@ def install_received_database(data: str, index: int) -> Action:
 
 
 def mark_run_state(paths: RunPaths, state: str, proof: Mapping[str, object] | None = None) -> Action:
-    """Mark a run on a node as `finished`, `undone`, or `undoing` (a finished run is being rolled back).
+    """Mark a run on a node as `finished` or `undone`.
 
     The `finished` marker of a reset also stores its `proof`, because the survivor, which has it, may be lost.
     """
@@ -428,6 +428,17 @@ def mark_run_state(paths: RunPaths, state: str, proof: Mapping[str, object] | No
     )
     action = Action.from_lines(f"mark-{state}", [marked, *ended, flush_path(paths.root)])
     return action.with_outline()
+
+
+def mark_undo_open(paths: RunPaths, *, raises: bool) -> Action:
+    """Record that an undo of the run is open on a node, and whether it has planned to raise the revision."""
+    lines = [f"echo {'raise' if raises else 'keep'} > {quote(paths.path_of('undoing'))}", flush_path(paths.root)]
+    return Action.from_lines("mark-undoing", lines).with_outline()
+
+
+def remove_undo_mark(paths: RunPaths) -> Action:
+    """Remove what `mark_undo_open` has written."""
+    return Action.from_lines("unmark-undoing", [f"rm -f {quote(paths.path_of('undoing'))}", flush_path(paths.root)])
 
 
 def inherit_stopped_dependents(paths: RunPaths, earlier: RunPaths) -> Action:

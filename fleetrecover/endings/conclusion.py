@@ -180,7 +180,7 @@ def describe_recover_step(diagnosis: Diagnosis) -> str:
         Remedy.RESET: _describe_recovery_method(diagnosis),
         Remedy.START: _("will start the members that have their data, with no reset"),
         Remedy.REPAIR: _("will repair missing or unhealthy members one at a time, with no reset"),
-        Remedy.FINISH: _("will finish the open run"),
+        Remedy.FINISH: _("will finish the open run") if diagnosis.open_run else _("will cancel the interrupted undo"),
     }
     return format_text("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
 

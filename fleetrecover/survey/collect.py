@@ -17,6 +17,7 @@ from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.instances import derive_instance_from_peer, own_container_in_fleet
 from fleetrecover.cluster.leaders import unhealthy_nodes_with_leader
 from fleetrecover.cluster.members import peer_addresses
+from fleetrecover.cluster.open_undos import resolve_open_undos
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
@@ -337,9 +338,8 @@ def _read_all_nodes(
         _facts_from_probe_result(host, second.get(host.name, first.get(host.name)), identified_nodes.get(host.name))
         for host in fleet.hosts
     ]
-    return with_local_host_names(
-        Survey(fleet, tuple(nodes), utc_now_iso(), binaries=read_binaries(fleet.etcd.binaries))
-    )
+    survey = Survey(fleet, tuple(nodes), utc_now_iso(), binaries=read_binaries(fleet.etcd.binaries))
+    return resolve_open_undos(with_local_host_names(survey))
 
 
 def reread_lagging_nodes(

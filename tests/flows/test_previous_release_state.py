@@ -142,12 +142,12 @@ def test_a_run_of_the_previous_release_is_undone(data: Path) -> None:
     ]
     paths = RunPaths(f"{data}.fleetrecover", RUN)
     for action in (
-        actions.mark_run_state(paths, "undoing"),
+        actions.mark_undo_open(paths, raises=False),
         actions.restore_original_data(Containers("true").in_use_guard, paths, str(data)),
     ):
         assert LocalShell().run(action.command).ok
     assert not is_reset_copy_installed(facts(data), RUN)
-    assert keep_of(data).undoing
+    assert keep_of(data).undoing and keep_of(data).undo_raises is False
     assert {member.id for member in in_place(data).configuration_at_end.members} == {1, 2, 3}
     assert LocalShell().run(actions.mark_run_state(paths, "undone").command).ok
     assert (keep_of(data).undone, keep_of(data).undoing, keep_of(data).withdrawn) == (True, False, ("withdrawn",))
@@ -230,7 +230,7 @@ def test_every_part_of_a_run_directory_is_recognised_by_its_previous_name(data: 
     assert (keep.finished, keep.undone, keep.undoing) == (True, False, False)
     assert (keep.discarded, keep.withdrawn) == (("discarded-1f",), ("withdrawn",))
     (run / "undoing").touch()
-    assert (keep_of(data).finished, keep_of(data).undoing) == (False, True)
+    assert (keep_of(data).undoing, keep_of(data).undo_raises) == (True, None)
 
 
 # --- what is kept, as it is read -------------------------------------------------------------------------------------------

@@ -95,6 +95,7 @@ class Kept:
     finished: bool = False
     undone: bool = False
     undoing: bool = False
+    undo_raises: bool | None = None
     note: Mapping[str, Any] | None = None  # restore.json
     files: frozenset[str] = frozenset()  # of a restore: "snapshot.db" and "adopted"
     restored: Disk | None = None
@@ -122,7 +123,8 @@ class Kept:
             booted="booted" in parts,
             reset="reset" in parts,
             bumped="bumped" in parts,
-            finished=self.finished and not self.undoing,
+            finished=self.finished and not (self.undoing and self.undone),
+            undo_raises=self.undo_raises,
             undone=self.undone,
             proof=self.proof,
             taken_back=self.taken_back,

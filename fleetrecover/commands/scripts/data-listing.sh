@@ -227,6 +227,10 @@ for root in "$r.fleetrecover" "$r/.fleetrecover" "$spare"; do
     for part in containers.json stopped finished undoing undone; do
       if [ -e "$k/$part" ]; then echo "part=$part"; fi
     done
+    if [ -s "$k/undoing" ]; then
+      read -r choice <"$k/undoing" || true
+      case $choice in raise|keep) echo "part=undo-$choice" ;; esac
+    fi
     # a run that did not see the disk does not know that it had no data
     if [ -e "$k/no-data" ] && [ "$root" != "$spare" ]; then echo part=no-data; fi
     if [ -f "$k/containers.json" ]; then printf 'before=%s\n' "$(tr -d '\n' < "$k/containers.json")"; fi

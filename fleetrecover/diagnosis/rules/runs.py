@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Protocol
 
 from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.open_undos import has_undo_changed_hosts, list_idle_undos, list_unread_hosts
 from fleetrecover.cluster.runs import ActiveRun, RunState, find_open_run, list_runs, run_by_id
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.result import Diagnosis, build_blocked_diagnosis
@@ -34,6 +35,23 @@ UNDO_INTERRUPTED = FindingType(
     N_("`fleetrecover undo {run}` finishes it from any state; then check again"),
 )
 
+UNDO_MAY_HAVE_BEGUN = UNDO_INTERRUPTED.with_wording(
+    N_("the undo of run {run} was interrupted, and may have moved data on {names}, which cannot be read"),
+    N_(
+        "make {names} readable, and check again: an undo that has not begun can be cancelled. Otherwise "
+        "`fleetrecover undo {run}` finishes it, and discards the writes since that run"
+    ),
+)
+
+UNDO_IDLE = FindingType(
+    "undo-idle",
+    Severity.WARNING,
+    N_("the undo of run {run} was interrupted before it stopped a member"),
+    N_("`{recover}` cancels it, and starts the dependents that it has stopped"),
+    degrades=False,
+    fixed_in_passing=True,
+)
+
 
 def interrupted_undo_finding(survey: Survey) -> Finding | None:
     """Return a finding if an undo was interrupted. Only that undo knows which data is where."""
@@ -41,6 +59,9 @@ def interrupted_undo_finding(survey: Survey) -> Finding | None:
     if not begun:
         return None
     run = max(begun)
+    unread = list_unread_hosts(survey)
+    if unread and not has_undo_changed_hosts(survey, run_by_id(survey, run)):
+        return UNDO_MAY_HAVE_BEGUN.build_finding(begun[run], run=run, names=", ".join(unread))
     names = ", ".join(run_by_id(survey, run).hosts_with_open_undo)
     return UNDO_INTERRUPTED.build_finding(begun[run], run=run, names=names)
 
@@ -87,8 +108,8 @@ RESTORE_IDLE = FindingType(
 
 
 def stale_run_findings(survey: Survey) -> list[Finding]:
-    """Report restores that have stopped nothing, and runs whose new cluster has lost its quorum again."""
-    found = []
+    """Report undos and restores that have stopped no member, and runs whose new cluster has lost its quorum again."""
+    found = [UNDO_IDLE.build_finding(None, run=each.id) for each in list_idle_undos(survey)]
     for each in list_runs(survey):
         if any(run_dir.is_withdrawn for __, run_dir in each.dirs):
             found.append(RESTORE_IDLE.build_finding(None, run=each.id))

@@ -48,6 +48,7 @@ from fleetrecover.planning.recovery.start import (
 )
 from fleetrecover.planning.revision import decide_revision_change, note_unused_bump_option, plan_client_restarts
 from fleetrecover.planning.run_record import build_recovery_manifest, needs_run_closed
+from fleetrecover.planning.undo.cancel import plan_cancel_idle_undos
 from fleetrecover.planning.units import unit_planner_for
 from fleetrecover.runtime import FENCES_FROM, runtime_of
 from fleetrecover.steps import FinishRun, Stage, build_stage
@@ -169,6 +170,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
             for node in opened
         ]
         closing = build_stage("finish", _("Mark the run as finished"), lanes)
+        stages = [plan_cancel_idle_undos(ctx.survey, ctx.run), *stages]
     planned = with_api_servers_to_end(ctx.survey, stages)
     ctx.notes.extend(api_server_end_notes(planned))
     return Plan(

@@ -41,6 +41,7 @@ from fleetrecover.planning.restore.members import (
 )
 from fleetrecover.planning.run_record import build_base_manifest, plan_withdraw_idle_restores
 from fleetrecover.planning.stop_order import stop_leader_last_stages
+from fleetrecover.planning.undo.cancel import plan_cancel_idle_undos
 from fleetrecover.planning.units import build_fence_targets, unit_planner_for
 from fleetrecover.runtime import manual
 from fleetrecover.steps import (
@@ -141,6 +142,7 @@ def _build_restore_stages(
     switching += plan_left_out_backups(ctx).values()
     nodes = [*targets, *nodes_stopped_not_restored(ctx, targets)]
     preparing: list[Stage | None] = [
+        plan_cancel_idle_undos(ctx.survey, ctx.run),
         build_stage(
             "open", _("Record run state"), [_open_run_steps(ctx, job, node, note, hosts) for node in nodes], hosts
         ),

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
+from fleetrecover.cluster.open_undos import resolve_open_undos
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
@@ -61,9 +62,9 @@ def test_an_interrupted_undo_is_reported_with_the_command_that_finishes_it() -> 
     finding = interrupted_undo_finding(fleet.survey())
     assert finding is not None
     assert (finding.node, f"fleetrecover undo {RUN}" in finding.advice) == ("n1", True)
-    # Nothing was stopped yet, so the cluster is available. The undo is still the only way on.
-    found = diagnose(fleet.survey(), RecoverOptions())
-    assert (found.verdict, found.remedy, found.cause) == (Verdict.DEGRADED, Remedy.BLOCKED, finding)
+    # Nothing was stopped yet, so `recover` may cancel that undo.
+    found = diagnose(resolve_open_undos(fleet.survey()), RecoverOptions())
+    assert (found.verdict, found.remedy, found.cause) == (Verdict.HEALTHY, Remedy.FINISH, None)
 
 
 def missed(until: type, survivor_away: bool = True) -> UndoFleet:
