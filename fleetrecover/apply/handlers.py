@@ -28,6 +28,7 @@ RECOVER: Handlers = {
     s.CheckFiles: require_etcd_files,
     s.InstallCertificates: install_certificates,
     s.StartDependents: start.start_and_check_dependents,
+    s.CancelUndo: undo.cancel_idle_undo,
     s.RemoveMember: membership.remove_member,
     s.UpdateMember: membership.update_member_peer_urls,
     s.DisarmAlarm: membership.disarm_alarm,

@@ -12,7 +12,7 @@ from fleetrecover.apply.kubelets import hand_to_kubelet, start_dependents
 from fleetrecover.apply.start import unblock_systemd_unit
 from fleetrecover.apply.waiting import poll_with_progress
 from fleetrecover.commands.restore import read_restore_progress
-from fleetrecover.errors import RemoteError
+from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.language import _
 
 
@@ -61,3 +61,16 @@ def start_stopped_dependents(driver: Driver, step: s.StartStopped) -> str:
     if names:
         start_dependents(driver, step, names)
     return ", ".join(names) or _("none had been stopped")
+
+
+def cancel_idle_undo(driver: Driver, step: s.CancelUndo) -> str:
+    """Start the dependents that an idle undo has stopped, unblock its units, and remove its mark."""
+    runtime = driver.runtime_for(step.node)
+    stopped = driver.run_probe(step.node, read_restore_progress(step.earlier)).stopped
+    for name in (name for name in step.dependents if name in stopped):
+        try:
+            driver.run_action(step, runtime.start_dependents([name]))
+        except CommandFailed as error:  # it may have been removed since, which must not keep etcd from its repair
+            driver.events.note(error.message)
+    driver.run_actions(step, step.closing_actions(runtime))
+    return step.earlier.run

@@ -14,6 +14,7 @@ from fleetrecover.cluster.histories import (
 )
 from fleetrecover.cluster.instances import find_current_instance, find_renamed_instance
 from fleetrecover.cluster.members import ClusterMember, live_members
+from fleetrecover.cluster.open_undos import list_idle_undos
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.removed_members import find_split_brain_sides
 from fleetrecover.cluster.runs import ActiveRun, can_undo
@@ -119,12 +120,12 @@ def _diagnose_and_choose_remedy(
     )
     if run is not None:
         found.append(open_run_finding(run, undoable=can_undo(survey, run.run)))
+    closing = Remedy.FINISH if run or list_idle_undos(survey) else Remedy.NONE
     if not degrading:
-        remedy = Remedy.FINISH if run else Remedy.NONE
         return Diagnosis(
-            Verdict.HEALTHY, remedy, known, sort_by_severity(found), open_run=run, why=_describe_healthy_members(known)
+            Verdict.HEALTHY, closing, known, sort_by_severity(found), open_run=run, why=_describe_healthy_members(known)
         )
-    remedy = Remedy.REPAIR if not whole else Remedy.FINISH if run else Remedy.NONE
+    remedy = closing if whole else Remedy.REPAIR
     vain = _unusable_survivor_finding(survey, options) if remedy is Remedy.REPAIR else None
     if vain is not None:
         return replace(build_blocked_diagnosis(vain, known, None, found, run), verdict=Verdict.DEGRADED)

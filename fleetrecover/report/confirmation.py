@@ -165,6 +165,8 @@ def _describe_plan_goal(plan: Plan) -> str:
             if plan.joins
             else _("reset {survivor} to a one-member cluster", survivor=plan.survivor)
         )
+    if plan.remedy is Remedy.FINISH and not plan.resumed:
+        return _("cancel the interrupted undo")
     return {Remedy.START: _("start the members"), Remedy.FINISH: _("finish the run")}.get(
         plan.remedy, _("repair the cluster")
     )

@@ -41,6 +41,7 @@ from fleetrecover.steps.reseed import BootSeed, InstallSeed, ProveSeed, SeedData
 from fleetrecover.steps.runs import (
     BeginStop,
     BeginUndo,
+    CancelUndo,
     CloseEarlier,
     FinishRun,
     MarkUndone,
@@ -76,6 +77,7 @@ __all__ = [
     "BootSeed",
     "BumpBooted",
     "BumpSeed",
+    "CancelUndo",
     "CheckFiles",
     "CloseEarlier",
     "CopyData",

@@ -12,7 +12,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Proof, RunManifest
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import ActionStep, Explained, Step, reunite_wal_actions
+from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation, reunite_wal_actions
 
 
 @dataclass(frozen=True)
@@ -159,18 +159,42 @@ class RemoveStaged(ActionStep):
 
 @dataclass(frozen=True)
 class BeginUndo(ActionStep):
-    """Record on the node that an undo has begun, before anything is changed there."""
+    """Record the undo on the node before anything is changed there. `raises`: its plan raises the revision."""
 
     words: ClassVar[str] = _("record the start of the undo")
 
+    raises: bool = False
+
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (actions.mark_run_state(self.paths, "undoing"),)
+        return (actions.mark_undo_open(self.paths, raises=self.raises),)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(self.words, rt=rt)
 
     def describe_result(self) -> str:
         return self.paths.run
+
+
+@dataclass(frozen=True)
+class CancelUndo(Step):
+    """Take back the idle undo of the run `earlier`: start those `dependents` that it has stopped, and unblock the `units`."""
+
+    words: ClassVar[str] = _("cancel the interrupted undo")
+    tasks: ClassVar[tuple[str, ...]] = ("fence",)
+
+    earlier: RunPaths
+    dependents: tuple[str, ...]
+    units: tuple[str, ...]
+
+    def closing_actions(self, rt: Runtime) -> tuple[Action, ...]:
+        """Return what follows the start of the dependents. The mark goes last, so that an interrupted step is planned again."""
+        releases = (rt.release_unit(self.earlier, unit, "", remakes=False) for unit in self.units)
+        return (*releases, actions.remove_undo_mark(self.earlier))
+
+    def explain(self, rt: Runtime) -> Explained:
+        title = _("cancel the undo of run {run}, and start the dependents that it has stopped", run=self.earlier.run)
+        starts = [rt.start_dependents(self.dependents)] if self.dependents else []
+        return build_explanation(title, [*starts, *self.closing_actions(rt)], _("that undo has stopped no member"), "")
 
 
 @dataclass(frozen=True)

@@ -233,7 +233,16 @@ def other_effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case "RestartHung":
             yield partial(_restart, world, host, about.name)
         case "BeginUndo":
-            yield partial(_mark, host, step.paths.run, undoing=True)
+            yield partial(_mark, host, step.paths.run, undoing=True, undo_raises=about.raises)
+        case "CancelUndo":
+            yield partial(
+                restore_effects.start_api_server,
+                host,
+                s.StartStopped(host.name, about.earlier, step.data, about.dependents),
+            )
+            if about.units:
+                yield partial(_release_unit, world, host)
+            yield partial(_mark, host, about.earlier.run, undoing=False)
         case other:
             raise AssertionError(f"the world does not know {other}")
 

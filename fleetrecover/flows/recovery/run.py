@@ -74,6 +74,7 @@ from fleetrecover.planning.recovery.agreement import (
     split_stage_before_backup,
 )
 from fleetrecover.planning.recovery.alarms import stale_clients_warning
+from fleetrecover.planning.undo.cancel import CANCEL_UNDO
 from fleetrecover.planning.undo.planner import plan_restart_after_fence
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -182,6 +183,10 @@ class RecoveryRun:
         """Apply a plan and the repair that it leaves. Return the last plan that was applied, with its survey."""
         self._attempt = attempt
         survey, diagnosis, plan, choice = attempt.survey, attempt.diagnosis, attempt.plan, attempt.diagnosis.choice
+
+        if (cancel := plan.find_stage(CANCEL_UNDO)) is not None:
+            self.failures.update(self.build_driver_for_plan(survey, plan).run_stage(cancel))
+            plan = replace(plan, stages=tuple(stage for stage in plan.stages if stage is not cancel))
 
         # Containers and logs keep changing until etcd is stopped, so the plan is made again after each of these stages.
         if plan.find_stage(HOLD) is not None:
