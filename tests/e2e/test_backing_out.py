@@ -163,8 +163,8 @@ def verdict(tool):
     return ran.code, tool.run("verify").code, codes
 
 
-def undo_and_plan_the_next_restore(lab, tool):
-    undone = tool.run("undo", "--last", "--yes", lab.name)
+def undo_and_plan_the_next_restore(lab, tool, *options):
+    undone = tool.run("undo", "--last", *options, "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert not {"run-open", "restore-open", "undo-open"} & verdict(tool)[2]
     planned = tool.run(*RESTORE, "--dry-run")
@@ -180,7 +180,7 @@ def test_members_that_differ_each_get_their_own_content_back(fleet):
     before = [content(lab, host.name) for host in lab.hosts]
     assert before[0] != before[2]
     restored(tool, lab, "nightly", "--replace-living")
-    assert "restart the kubelet" in " ".join(undo_and_plan_the_next_restore(lab, tool).out.split())
+    assert "restart the kubelet" in " ".join(undo_and_plan_the_next_restore(lab, tool, "--keep-revision").out.split())
     lab.wait_healthy()
     assert [content(lab, host.name) for host in lab.hosts] == before
 
@@ -194,7 +194,7 @@ def test_an_undo_does_not_need_a_member_that_could_not_start_before(fleet):
     with etcd_exits(lab, "etcd3"):
         lab.wait_healthy(["etcd1", "etcd2"])
         assert tool.run(*RESTORE, "--yes", lab.name).code == 10
-        undo_and_plan_the_next_restore(lab, tool)
+        undo_and_plan_the_next_restore(lab, tool, "--keep-revision")
     assert lab.client().verify(written, "etcd1").is_intact
 
 
@@ -213,7 +213,7 @@ def test_an_empty_cluster_stays_degraded_after_a_restore_that_is_given_up_or_und
     type_offered(lab, tool, said, "undo")
     assert snapshot_copies(lab)
     restored(tool, lab, "nightly", "--replace-living")
-    undo_and_plan_the_next_restore(lab, tool)
+    undo_and_plan_the_next_restore(lab, tool, "--keep-revision")
     assert verdict(tool)[:2] == before[:2]
 
 

@@ -166,7 +166,7 @@ def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet
     assert ROLLING not in stopped_containers(lab, "etcd1")
     first, *later = (each["run"] for each in tool.run("runs", "--json").document["runs"])
     assert later and first in tool.run("report", "--last", "--json").out
-    undone = tool.run("undo", "--last" if kind == "restore" else first, "--yes", lab.name)
+    undone = tool.run("undo", *(["--last", "--keep-revision"] if kind == "restore" else [first]), "--yes", lab.name)
     assert undone.code == 0 and first in undone.out and undone.err.count("Downtime:") == 1, undone.err
     assert ("will lose quorum" in " ".join(undone.err.split())) == (kind != "restore")
     assert {each["outcome"] for each in tool.run("runs", "--json").document["runs"]} == {"undone"}

@@ -414,7 +414,7 @@ def try_raise(lab: Lab, cell: Cell) -> Finding | None:
     begun = time.monotonic()
     acknowledged = begin(lab, cell.job, cell.shape)
     [restore] = runs_on(lab, SURVIVOR)
-    words, seen = ("undo", restore.name, "--yes", lab.name), lab.client().revision()
+    words, seen = ("undo", restore.name, "--keep-revision", "--yes", lab.name), lab.client().revision()
     original = hash_tree(restore / "original/member")
     with tempfile.TemporaryDirectory() as directory, Trickle(lab) as trickle:
         struck = Path(directory) / "struck"

@@ -53,8 +53,8 @@ def renaming() -> Iterator[None]:
     """While this lasts hosts are called as NAMES says, and undo's results are remembered."""
     name, at, undo = Host.name, hosts_of.host_address, fleetrecover.flows.undo.flow.undo_run
 
-    def undone(*words: object) -> fleetrecover.flows.undo.flow.UndoReport:
-        DONE[:] = [undo(*words)]  # type: ignore[arg-type]
+    def undone(*words: object, **options: bool) -> fleetrecover.flows.undo.flow.UndoReport:
+        DONE[:] = [undo(*words, **options)]  # type: ignore[arg-type]
         return DONE[0]
 
     Host.name = property(lambda host: NAMES.get(host.number, f"n{host.number}"))  # type: ignore[assignment,method-assign]

@@ -20,11 +20,12 @@ from fleetrecover.util.run_names import LAST
 from tests.worlds import hosts, oracle
 from tests.worlds.builders import off, on, product, serving, stopped, wiped  # noqa: F401
 from tests.worlds.disks import ADD, Disk, Entry
-from tests.worlds.harness import Answer, Clock, Command, build_environment, type_in
+from tests.worlds.harness import Answer, Clock, Command, build_environment, survey_of, type_in
 from tests.worlds.hints import product_commands
 from tests.worlds.world import Hazard, World
 
 RESTORE, RECOVER, UNDO = Command("restore"), Command("recover"), Command("undo", run=LAST)
+UNDO_ANYWAY = replace(UNDO, keep_revision=True)
 TASKS = tuple(Command("step", task=task) for task in ("fence", "keep-data", "member-add", "join", "start", "promote"))
 
 
@@ -243,7 +244,7 @@ def assert_every_screen_names_the_undo(world: World, run: str) -> Command:
 def assert_backed_out(start: World, interrupted: World, undo: Command) -> None:
     """Type the undo, and check that the cluster is as it was before the restore."""
     world, writes = interrupted.copy(), frozenset(start.acknowledged)
-    answer = type_in(world, undo)
+    answer = type_in(world, replace(undo, keep_revision=True))
     world.settle()
     story = f"{answer.code} {answer.message}; {world.log}"
     assert answer.code == 0, story
@@ -298,10 +299,15 @@ def test_a_restore_of_a_broken_cluster_can_be_backed_out_of_after_every_effect(f
 @pytest.mark.parametrize("fault", FAULTS)
 def test_an_undo_on_a_broken_cluster_is_finished_as_diagnose_says_after_every_effect(fault: str) -> None:
     start, restored = restored_from(fault)
-    cuts = [world for world, _ in interruptions(restored, (UNDO,)) if open_undos(world)]
+    cuts = [world for world, _ in interruptions(restored, (UNDO_ANYWAY,)) if open_undos(world)]
     assert len(cuts) >= 10
     for world in cuts:
-        assert_backed_out(start, world, assert_every_screen_names_the_undo(world, min(world.hosts[0].kept)))
+        run = min(world.hosts[0].kept)
+        if any(each.idle_undo for node in survey_of(None, world.copy()).nodes for each in node.run_dirs):
+            assert world.stops == restored.stops, world.log
+        else:
+            assert_every_screen_names_the_undo(world, run)
+        assert_backed_out(start, world, Command("undo", run=run))
 
 
 def given_up_restore(late: str = "n1", fault: str = "healthy") -> World:
@@ -452,7 +458,7 @@ def test_without_space_for_a_copy_the_undo_starts_the_old_data_and_says_so(monke
 def test_with_a_host_away_the_last_lines_of_the_undo_say_what_to_restart() -> None:
     world, old, _ = restored_cluster()
     off(world, "n3")
-    answer = type_in(world, UNDO)
+    answer = type_in(world, UNDO_ANYWAY)
     assert answer.code == 21 and [old <= host.disk.writes for host in oracle.serving(world)] == [True] * 2
     assert re.search(r"kube-apiserver.*kubelet on every node[^:]*$", answer.refusal.hint, re.DOTALL)
 
@@ -512,8 +518,8 @@ def has_raised(world: World) -> bool:
     )
 
 
-def assert_undone_without_raise(world: World, run: str = LAST) -> Answer:
-    answer = type_in(world, Command("undo", run=run))
+def assert_undone_without_raise(world: World, run: str = LAST, *, keep_revision: bool = False) -> Answer:
+    answer = type_in(world, Command("undo", run=run, keep_revision=keep_revision))
     assert (answer.code, answer.lowered_revision, has_raised(world)) == (0, True, False), answer.message
     return answer
 
@@ -553,18 +559,18 @@ def test_the_undo_of_a_restore_by_an_earlier_release_starts_the_old_data() -> No
     for host in world.hosts:
         record = host.kept[world.last_run]
         record.note = {key: value for key, value in record.note.items() if key != "agreed"}
-    assert_undone_without_raise(world)
+    assert_undone_without_raise(world, keep_revision=True)
 
 
 def test_members_whose_hashes_are_unknown_do_not_count_as_agreeing(monkeypatch) -> None:
     monkeypatch.setattr("fleetrecover.flows.restore.observe.collect_member_hashes", lambda *_: None)
-    assert_undone_without_raise(restored_cluster()[0])
+    assert_undone_without_raise(restored_cluster()[0], keep_revision=True)
 
 
 def test_a_member_that_cannot_start_since_the_restore_prevents_the_raise() -> None:
     world, _, _ = restored_cluster()
     with_member_that_cannot_start(world)
-    assert_undone_without_raise(world)
+    assert_undone_without_raise(world, keep_revision=True)
     assert not open_undos(world) and type_in(world, RESTORE).code == 0
 
 
@@ -572,14 +578,14 @@ def test_an_idle_restore_is_not_resumed_with_its_record_if_the_members_have_come
     world = given_up_restore()
     with_outlier("n1")(world)
     with_restore(world)
-    assert_undone_without_raise(world)
+    assert_undone_without_raise(world, keep_revision=True)
 
 
 def test_an_undo_refuses_if_a_member_fails_during_its_prompt(monkeypatch) -> None:
     """The operator has agreed to a raise, and would not know that clients must be restarted."""
     world, _, _ = restored_cluster()
     monkeypatch.setattr(undo_flow._Undo, "confirm", lambda *_: with_member_that_cannot_start(world))
-    answer = type_in(world, UNDO)
+    answer = type_in(world, UNDO_ANYWAY)
     assert (answer.code, open_undos(world)) == (20, set()) and "changed while" in answer.message
 
 
@@ -603,7 +609,7 @@ def test_an_undo_that_has_started_the_old_data_does_not_stop_it_again_for_a_rais
     off(world, "n3")
     if not is_finished_on_others:
         world.hazard = Hazard(1, "interrupt", when=lambda now: now.stops > 4 and oracle.serving(now))
-    assert type_in(world, UNDO).code == (21 if is_finished_on_others else 130)
+    assert type_in(world, UNDO_ANYWAY).code == (21 if is_finished_on_others else 130)
     on(world, "n3")
     stops = world.stops
     answer = assert_undone_without_raise(world, run)
@@ -700,7 +706,7 @@ def test_an_earlier_undo_that_finds_it_cannot_raise_after_all_says_what_to_resta
     assert_undone_without_raise(world)
 
 
-@pytest.mark.parametrize("when", [open_undos, is_raising, is_serving_raised_data])
+@pytest.mark.parametrize("when", [lambda now: len(oracle.serving(now)) < 3, is_raising, is_serving_raised_data])
 def test_while_an_undo_is_open_every_screen_names_it(when) -> None:
     world, run = interrupted_undo(when)
     assert type_in(world, assert_every_screen_names_the_undo(world, run)).code == 0

@@ -4,18 +4,22 @@ Clients that watch keys resume at the last revision that they saw. If the cluste
 write until it has caught up, and get no error. The undo of a restore therefore hands the old data to a recovery of its own,
 which raises the revision on a copy, and keeps the old data as its backup. That recovery rebuilds all members from one, so
 the restore must have recorded that they agreed. Any other undo starts the old data, and says which clients to restart.
+If that would lower the revision of a restored cluster that serves, it needs `--keep-revision`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
+from fleetrecover.cluster.lineage import is_original_data, list_run_backups
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import Run, RunState, list_runs, run_by_id
 from fleetrecover.cluster.supervisors import units_starting_etcd
 from fleetrecover.facts import RESTORE, NodeFacts, Survey
 from fleetrecover.planning.undo.start_order import StartOrder
+from fleetrecover.steps import BeginUndo, Stage, Step
 
 RAISE = "raise"
 """The name of the stage that stands for the recovery in the plan of an undo."""
@@ -53,6 +57,35 @@ def _ran_before(survey: Survey, node: NodeFacts, run: str) -> bool:
     run_dir = node.run_dir(run)
     by_unit = any(unit.was_active_before_run for unit, __ in units_starting_etcd(survey, node).values())
     return by_unit or (run_dir is not None and bool(run_dir.ran))
+
+
+def would_lower_served_revision(survey: Survey, run: str) -> bool:
+    """Return whether the run is a finished restore, and its cluster serves above the revision of every readable backup."""
+    restore = run_by_id(survey, run)
+    if restore.kind != RESTORE or restore.state is not RunState.FINISHED or not survey.healthy_statuses:
+        return False
+    old = [data.revision or 0 for __, data in list_run_backups(survey, run) if is_original_data(data)]
+    return max(old, default=0) < max(status.revision for status in survey.healthy_statuses)
+
+
+def may_plan_raise(survey: Survey, run: str, later_runs: Sequence[str]) -> bool:
+    """Return whether the undo may raise the revision. `later_runs` are undone with it.
+
+    One that has begun keeps its first choice, because members that it has stopped look like members that have failed.
+    """
+    run_dirs = [run_dir for each in (run, *later_runs) for __, run_dir in run_by_id(survey, each).dirs]
+    recorded = [run_dir.undo_raises for run_dir in run_dirs if run_dir.undoing and run_dir.undo_raises is not None]
+    # The hosts disagree only if the raise was given up, and one of them missed that.
+    return all(recorded) if recorded else not has_member_failed_since(survey, run)
+
+
+def with_raise_recorded(stages: Iterable[Stage]) -> tuple[Stage, ...]:
+    """Return the stages of an undo so that they record on the hosts that it will raise the revision."""
+
+    def record(lane: Sequence[Step]) -> tuple[Step, ...]:
+        return tuple(replace(step, raises=True) if isinstance(step, BeginUndo) else step for step in lane)
+
+    return tuple(replace(stage, lanes=tuple(map(record, stage.lanes))) for stage in stages)
 
 
 def has_member_failed_since(survey: Survey, run: str) -> bool:

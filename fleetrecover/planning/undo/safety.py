@@ -11,7 +11,14 @@ from dataclasses import replace
 
 from fleetrecover.cluster.bumps import count_skipped_revisions
 from fleetrecover.cluster.interrupted import seeded_nodes
-from fleetrecover.cluster.lineage import UndoChange, compare_backups_with_cluster, has_cluster_lost_backed_up_data
+from fleetrecover.cluster.lineage import (
+    UndoChange,
+    compare_backups_with_cluster,
+    has_cluster_lost_backed_up_data,
+    is_original_data,
+    list_run_backups,
+)
+from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import find_open_run, run_by_id
@@ -19,9 +26,14 @@ from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import restore_own_database_advice
 from fleetrecover.diagnosis.data_advice import lost_survivor_advice
 from fleetrecover.diagnosis.rules.instances import auto_remove_findings
+from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, NodeFacts, RunDir, Survey
-from fleetrecover.language import _, ngettext
+from fleetrecover.facts import RESEED, RESTORE, KeptData, NodeFacts, RunDir, Survey
+from fleetrecover.language import _, join_text, ngettext
+
+_NO_AGREED_BACKUP = _(
+    "no backup is known to have every write of the old cluster. `fleetrecover snapshot list` shows what else can be restored"
+)
 
 
 def describe_last_copy_risk(survey: Survey, run: str) -> Mapping[str, str]:
@@ -80,6 +92,8 @@ def refuse_if_later_run_exists(survey: Survey, run: str) -> None:
 
 def _restore_run_backup_advice(survey: Survey, run: str) -> str:
     """Return the hint on how to go back to a run's backup by restoring it as a snapshot."""
+    if run_by_id(survey, run).kind == RESTORE:
+        return _restore_agreed_backup_advice(survey, run) or _NO_AGREED_BACKUP
     kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.run_dir(run)) is not None and run_dir.original]
     best = next(
         ((n, k) for n, k in kept if k.manifest is not None and k.manifest.survivor == n.name), next(iter(kept), None)
@@ -93,6 +107,76 @@ def _restore_run_backup_advice(survey: Survey, run: str) -> str:
         best=best[0].name,
         line=line,
     )
+
+
+def _restore_agreed_backup_advice(survey: Survey, run: str) -> str:
+    """Return the hint on how to restore the data from before a restore as a snapshot; empty if no backup is fit for that."""
+    originals = [(node, data) for node, data in list_run_backups(survey, run) if is_original_data(data)]
+    for node, data in originals:
+        if _is_backup_agreed(data, [each for __, each in originals]):
+            return _(
+                "to go back to the old data with a raised revision, and lose the writes since the restore: {command}",
+                command=restore_own_database_advice(node, "--replace-living", where=data.part),
+            )
+    return ""
+
+
+def _is_backup_agreed(backup: KeptData, originals: Sequence[KeptData]) -> bool:
+    """Return whether a majority of the old voters agrees with this backup, and no backup is ahead of its database."""
+    if backup.problem or backup.revision is None or not backup.voters:
+        return False
+    if any((other.revision or 0) > backup.revision for other in originals):
+        return False
+    peers = [other for other in originals if other.cluster_id == backup.cluster_id]
+    # A restore takes only the database, so a write that is only in a WAL would be lost.
+    if backup.applied is not None and any((other.written or 0) > backup.applied for other in peers):
+        return False
+    agreeing = {other.member_id for other in peers if _are_revisions_in_step(backup, other)} & backup.voters
+    return len(agreeing) >= quorum(len(backup.voters))
+
+
+def _are_revisions_in_step(backup: KeptData, other: KeptData) -> bool:
+    """Return whether the two have the same revision, or `other` lacks one for each entry that it has not applied.
+
+    Members stop at different moments. One that has skipped or repeated a write is out of step with the others.
+    """
+    if backup.revision is None or other.revision is None:
+        return False
+    if backup.written is None or other.written is None:
+        return backup.revision == other.revision
+    applied = other.written if other.applied is None else min(other.written, other.applied)
+    return backup.revision - other.revision in (0, backup.written - applied)
+
+
+def refuse_missing_restore_backup(survey: Survey, run: str) -> None:
+    """Refuse to undo a restore that has no backup for a serving member. No old member could start beside that one."""
+    restored = {manifest.restored.cluster for manifest in run_by_id(survey, run).manifests if manifest.restored}
+    lacking = []
+    for node in survey.healthy_nodes:
+        if not node.is_accessible or node.status is None or node.status.cluster_id not in restored:
+            continue
+        run_dir = node.run_dir(run)
+        if run_dir is None or not has_data_for_undo_to_move(node, run_dir):
+            lacking.append(node.name)
+    if lacking:
+        problem = ngettext(
+            "cannot undo run {run}: {hosts} serves the restored data, and has no backup of that run",
+            "cannot undo run {run}: {hosts} serve the restored data, and have no backup of that run",
+            len(lacking),
+            run=run,
+            hosts=", ".join(lacking),
+        )
+        raise Refused.with_nothing_changed(problem, hint=_restore_run_backup_advice(survey, run))
+
+
+def build_lower_revision_refusal(survey: Survey, run: str, anyway: Rerun) -> Refused:
+    """Return the refusal of an undo after which a quorum would serve at a lower revision. `anyway` overrides it."""
+    problem = _(
+        "the undo of run {run} would lower the revision, and watchers would then miss writes without any error", run=run
+    )
+    override = _("to undo the run anyway, and then restart every client that watches: `{command}`", command=anyway)
+    ways = [_restore_agreed_backup_advice(survey, run), override]
+    return Refused.with_nothing_changed(problem, hint=join_text(_("; or, "), filter(None, ways)))
 
 
 def refuse_partial_undo(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts]) -> None:
@@ -183,10 +267,18 @@ def refuse_undoing_repair(survey: Survey, run: str, kind: str) -> None:
 def measure_restore_undo(
     survey: Survey, run_dirs: Mapping[str, RunDir], states: Mapping[str, RestoreState]
 ) -> UndoChange:
-    """Return how many revisions undoing a restore would lose and regain."""
+    """Return what undoing a restore would lose and regain."""
     run = next(iter(run_dirs.values())).run if run_dirs else ""
     gains = compare_backups_with_cluster(survey, run, originals_only=True).revisions if survey.healthy_nodes else 0
-    return UndoChange(_count_revisions_since_restore(survey, run_dirs, states), None, gains)
+    revisions = _count_revisions_since_restore(survey, run_dirs, states)
+    return UndoChange(revisions, _count_client_entries_since_restore(survey, run), gains)
+
+
+def _count_client_entries_since_restore(survey: Survey, run: str) -> int | None:
+    """Return the clients' entries in the restored cluster's log. Users, roles and leases take one, but no revision."""
+    restored = {manifest.restored.cluster for manifest in run_by_id(survey, run).manifests if manifest.restored}
+    logs = [node.log for node in survey.nodes if node.log is not None and node.log.cluster_id in restored]
+    return max((log.writes for log in logs if log.writes is not None), default=None)
 
 
 def _count_revisions_since_restore(
