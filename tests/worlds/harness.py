@@ -36,6 +36,7 @@ import fleetrecover.snapshots.fuller
 import fleetrecover.survey.verify
 from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.lineage import last_written_term
+from fleetrecover.cluster.open_undos import resolve_open_undos
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
@@ -66,6 +67,7 @@ class Command:
     whatever: bool = False
     method: str = "auto"
     task: str = ""  # of a single step
+    keep_revision: bool = False  # of an undo
 
     @property
     def options(self) -> RecoverOptions:
@@ -74,6 +76,7 @@ class Command:
     def __str__(self) -> str:
         words = [self.verb, *([self.run] if self.run else []), *(f"--dead {name}" for name in sorted(self.dead))]
         words += ["--accept-loss unknown"] if self.whatever else []
+        words += ["--keep-revision"] if self.keep_revision else []
         return " ".join([*words, *([f"--survivor {self.survivor}"] if self.survivor else [])])
 
 
@@ -133,7 +136,7 @@ def survey_of(_fleet: object, transport: World, *, logs: bool = True, **_: objec
         else node
         for node in survey.nodes
     )
-    return with_local_host_names(replace(survey, nodes=nodes))
+    return resolve_open_undos(with_local_host_names(replace(survey, nodes=nodes)))
 
 
 def as_surveyed(survey: Survey, _transport: World) -> Survey:
@@ -478,7 +481,10 @@ def _verify(world: World, command: Command, answer: Answer) -> None:
 
 def _undo(world: World, command: Command, answer: Answer) -> None:
     done = fleetrecover.flows.undo.flow.undo_run(
-        build_environment(world, answer), command.run or "", AcceptedLoss(unknown=command.whatever)
+        build_environment(world, answer),
+        command.run or "",
+        AcceptedLoss(unknown=command.whatever),
+        keep_revision=command.keep_revision,
     )
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
     answer.is_available, answer.lowered_revision = done.is_available, done.lowered_revision

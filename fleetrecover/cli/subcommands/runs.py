@@ -52,6 +52,10 @@ def undo(
     last: Annotated[bool, typer.Option("--last", help=_("The latest run that is not undone."))] = False,
     yes: Yes = None,
     accept_loss: AcceptLoss = None,
+    keep_revision: Annotated[
+        bool,
+        typer.Option("--keep-revision", help=_("Undo a restore even if the revision cannot be raised, and goes down.")),
+    ] = False,
     dry_run: _DryRun = False,
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
@@ -61,7 +65,8 @@ def undo(
     wanted = _require_run_or_option(run, LAST if last else None, "--last")
     accepted = _parse_accept_loss(accept_loss)
     with open_fleet() as (fleet, transport):
-        done = undo_run(_build_undo_environment(fleet, transport, yes, dry_run=dry_run), wanted, accepted)
+        env = _build_undo_environment(fleet, transport, yes, dry_run=dry_run)
+        done = undo_run(env, wanted, accepted, keep_revision=keep_revision)
     if settings.json:
         print_json(_undo_report_document(done))
     else:
@@ -188,9 +193,11 @@ def _find_runs_to_clean(fleet: Any, transport: Any, accepted: Any) -> tuple[list
     from fleetrecover.cluster.runs import closed_run_ids
     from fleetrecover.diagnosis.advice import refuse_missing_permissions
     from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
+    from fleetrecover.flows.undo.cleanup import require_healthy_cluster
     from fleetrecover.planning.undo.clean import describe_losses, refuse_any_unaccepted_loss
     from fleetrecover.survey.collect import take_survey
     from fleetrecover.survey.kept_data import probe_run_backups
+    from fleetrecover.survey.verify import verify_cluster
 
     survey = take_survey(fleet, transport)
     refuse_missing_permissions(survey.nodes, _("nothing was removed"))
@@ -199,9 +206,13 @@ def _find_runs_to_clean(fleet: Any, transport: Any, accepted: Any) -> tuple[list
         return runs, []
     for run in runs:
         survey = probe_run_backups(survey, transport, run)
+    losses = describe_losses(survey, runs)
+    if losses:
+        __, verification = verify_cluster(fleet, transport, None, survey)
+        require_healthy_cluster(verification)
     with add_lost_keys_to_refusal(survey, transport, runs):
         refuse_any_unaccepted_loss(survey, runs, accepted)
-    return runs, describe_losses(survey, runs)
+    return runs, losses
 
 
 @app.command()

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
+from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.endings.run_advice import failed_checks_detail_and_advice
 from fleetrecover.errors import (
     Refused,
@@ -105,16 +106,21 @@ def _survey_and_plan_clean(
     with raise_held_if_run_is_active(env, survey):
         run = resolve_run_on_nodes(survey, run_name)
         plan = make_clean_plan(survey, run)
-        if not verification.ok:
-            bad, __ = failed_checks_detail_and_advice(verification.checks)
-            raise Refused(
-                _(
-                    "the cluster is not healthy, so the backups may still be needed; nothing was removed ({failed_checks})",
-                    failed_checks=bad,
-                ),
-                hint=_("see `fleetrecover verify`"),
-            )
+        require_healthy_cluster(verification)
         survey = probe_run_backups(survey, env.transport, run)
         with add_lost_keys_to_refusal(survey, env.transport, [run]):
             refuse_unaccepted_loss(survey, run, accepted_loss)
         return survey, run, plan
+
+
+def require_healthy_cluster(verification: Verification) -> None:
+    """Raise Refused if a check has failed. No option lifts this refusal, so it comes before that of a loss."""
+    if not verification.ok:
+        bad, __ = failed_checks_detail_and_advice(verification.checks)
+        raise Refused(
+            _(
+                "the cluster is not healthy, so the backups may still be needed; nothing was removed ({failed_checks})",
+                failed_checks=bad,
+            ),
+            hint=_("see `fleetrecover verify`"),
+        )

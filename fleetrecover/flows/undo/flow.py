@@ -60,9 +60,11 @@ from fleetrecover.planning.undo.clean import (
 from fleetrecover.planning.undo.revision import (
     RAISE,
     find_raising_run,
-    has_member_failed_since,
     list_raising_runs_to_undo,
+    may_plan_raise,
+    with_raise_recorded,
 )
+from fleetrecover.planning.undo.safety import build_lower_revision_refusal
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import find_original_run, list_continuation_runs
 from fleetrecover.records.results import StepResult
@@ -122,12 +124,15 @@ def build_dry_run_report(plan: u.UndoPlan | CleanPlan) -> UndoReport:
     )
 
 
-def undo_run(env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss | None = None) -> UndoReport:
+def undo_run(
+    env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss | None = None, *, keep_revision: bool = False
+) -> UndoReport:
     """Restore the state from before the run. `accepted_loss` is the data loss that the operator explicitly accepted.
 
-    Raises InputError, Refused or Held before any change, and StoppedPartWay after.
+    `keep_revision` allows the undo of a restore that cannot raise the revision. Raises InputError, Refused or Held before
+    any change, and StoppedPartWay after.
     """
-    return run_flow(_Undo(env, run_name, accepted_loss or AcceptedLoss()), env)
+    return run_flow(_Undo(env, run_name, accepted_loss or AcceptedLoss(), keep_revision), env)
 
 
 def _resolve_run_to_undo(survey: Survey, run_name: str) -> str:
@@ -159,6 +164,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
     env: UndoEnvironment
     run_name: str
     accepted: AcceptedLoss
+    keep_revision: bool
     command = "undo"
     stopped = "undo-stopped"
 
@@ -169,11 +175,16 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         refuse_missing_permissions(survey.nodes)
         with raise_held_if_run_is_active(self.env, survey):
             run = agreed.run if agreed else _resolve_run_to_undo(survey, self.run_name)
-            survey, plan = _read_backups_and_plan_undo(
-                self.env, survey, run, _list_later_runs(survey, run), may_raise=not has_member_failed_since(survey, run)
-            )
+            later = _list_later_runs(survey, run)
+            may_raise = may_plan_raise(survey, run, later)
+            survey, plan = _read_backups_and_plan_undo(self.env, survey, run, later, may_raise=may_raise)
             if not plan.stages and agreed is None:
                 return NothingToDo(_build_already_undone_report(survey, plan))
+            if plan.blinds_watchers and not plan.agreed and not self.keep_revision:
+                accepted = (
+                    ("--accept-loss", "unknown") if plan.discards_unknown_writes and self.accepted.unknown else ()
+                )
+                raise build_lower_revision_refusal(survey, run, Rerun(("undo", run, *accepted, "--keep-revision")))
             _refuse_unknown_write_loss(plan, self.accepted)
             return Observation(survey, run, plan)
 
@@ -200,7 +211,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         outcomes: list[StepResult] = []
         # The agreed plan of several runs is a preview. Each undo is planned from what the one before it has left.
         for later in seen.plan.later:
-            outcomes += self.undo_later_run(survey, later, handle)
+            outcomes += self.undo_later_run(survey, later, handle, before_raise=seen.plan.raises_revision)
             survey = take_survey(env.fleet, env.transport)
         if seen.plan.later:
             survey, plan = self.plan_next_undo(survey, seen.run, may_raise=seen.plan.raises_revision)
@@ -266,9 +277,13 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         hint = _("remove the cause, then finish the undo: `fleetrecover undo {run}`", run=plan.run)
         return StoppedPartWay(message, hint=hint).record_failures({**away, **error.failures})
 
-    def undo_later_run(self, survey: Survey, run: str, handle: RunHandle) -> tuple[StepResult, ...]:
+    def undo_later_run(
+        self, survey: Survey, run: str, handle: RunHandle, *, before_raise: bool = False
+    ) -> tuple[StepResult, ...]:
         """Undo a run that continued the wanted one. An unreachable host does not stop the next undo, which reports it."""
         survey, plan = self.plan_next_undo(survey, run)
+        if before_raise:
+            plan = replace(plan, stages=with_raise_recorded(plan.stages))
         with open_run_journal(
             survey.fleet.cluster, run, self.command, {"survivor": plan.survivor}, self.stopped
         ) as journal:
@@ -373,6 +388,7 @@ def _refuse_unknown_write_loss(plan: u.UndoPlan, accepted_loss: AcceptedLoss) ->
             ),
         )
     if plan.discards_unknown_writes and not accepted_loss.unknown:
+        kept = ("--keep-revision",) if plan.blinds_watchers else ()
         where = (
             format_text(" ({})", join_text("; ", (format_text("{}: {}", name, why) for name, why in plan.away.items())))
             if plan.away
@@ -393,7 +409,9 @@ def _refuse_unknown_write_loss(plan: u.UndoPlan, accepted_loss: AcceptedLoss) ->
                 if plan.away
                 else ""
             )
-            + _("to accept any loss: `fleetrecover undo {run} --accept-loss unknown`", run=plan.run),
+            + _(
+                "to accept any loss: `{command}`", command=Rerun(("undo", plan.run, "--accept-loss", "unknown", *kept))
+            ),
         )
 
 

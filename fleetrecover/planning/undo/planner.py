@@ -34,12 +34,20 @@ from fleetrecover.limits import SHORT_GRACE
 from fleetrecover.planning.guards import foreseen_refusal_finding
 from fleetrecover.planning.kubelets import with_api_servers_to_end
 from fleetrecover.planning.stop_order import build_fence_target, choose_stop_grace_seconds, stop_leader_last_stages
-from fleetrecover.planning.undo.revision import RAISE, can_raise_revision, find_raising_run, would_serve_after_undo
+from fleetrecover.planning.undo.revision import (
+    RAISE,
+    can_raise_revision,
+    find_raising_run,
+    with_raise_recorded,
+    would_lower_served_revision,
+    would_serve_after_undo,
+)
 from fleetrecover.planning.undo.safety import (
     describe_last_copy_risk,
     measure_restore_undo,
     refuse_auto_remove_container,
     refuse_if_later_run_exists,
+    refuse_missing_restore_backup,
     refuse_partial_undo,
     refuse_undoing_repair,
 )
@@ -77,6 +85,7 @@ class UndoPlan:
     - `serves_on`: only names are restored, and no etcd is stopped. `serving`: a member is healthy now.
     - `silent`: the hosts that do not respond at all, if another host has a WAL to recover from.
     - `hides`: the last copy of data that the undo would take out of use, and `instead` the alternative; empty if none.
+    - `blinds_watchers`: a restored cluster serves now, and a quorum would serve at a lower revision afterwards.
     - `later`: the runs that continued this one after a failure, latest first. They are undone before it.
     """
 
@@ -100,6 +109,7 @@ class UndoPlan:
     instead: str = ""
     lost_objects: Losses | None = None  # set for the prompt only
     lowers_revision: bool = False  # the run had raised it
+    blinds_watchers: bool = False
     was_available: bool | None = None  # whether a restore replaced a cluster that had quorum; None if not recorded
     lowers_term: bool = field(default=False, kw_only=True)  # the run had raised it
     later: tuple[str, ...] = field(default=(), kw_only=True)
@@ -325,6 +335,9 @@ def make_undo_plan(
             survey, _simulate_undone_runs(survey, later_runs[:position]), later_runs[position], {}
         )
         plan = _chain_undo_plans(before, plan)
+    # An undo that has begun must be able to finish, whatever has happened since.
+    if plan.kind == RESTORE and not plan.agreed:
+        refuse_missing_restore_backup(survey, run)
     return plan
 
 
@@ -403,7 +416,7 @@ def _plan_single_undo(
         cluster=survey.fleet.cluster,
         survivor=_recorded_survivor(kept, kind),
         stages=tuple(with_api_servers_to_end(survey, stages)),
-        finished=any(run_dir.finished for run_dir in kept.values()),
+        finished=_was_run_in_service(survey, run),
         written_since=change.revisions,
         away=_inaccessible_hosts(survey),
         gone=_describe_missing_instances(survey, nodes_to_undo, kept),
@@ -427,18 +440,24 @@ def _plan_single_undo(
     # Without a bump, the revision still goes down by the writes since the run.
     if plan.written_since != 0:
         plan = replace(plan, lowers_revision=True)
+    if not would_serve_after_undo(survey, run, nodes_to_undo, start_order, was_available=plan.was_available):
+        return plan
     # A raise rebuilds every member from one, so it would spread that member's faults and start members that were down.
     did_members_agree = any(note.get("agreed") for note in installed)
     if not may_raise or not did_members_agree or not can_raise_revision(survey, run):
-        return plan
-    if not would_serve_after_undo(survey, run, nodes_to_undo, start_order, was_available=plan.was_available):
-        return plan
+        return replace(plan, blinds_watchers=would_lower_served_revision(now, run))
     stages = [
         *_put_data_back_stages(survey, run, kind, nodes_to_undo, start_order),
         _raise_stage(run, nodes_to_undo),
         *_closing_stages(survey, run, nodes_to_undo),
     ]
-    return replace(plan, stages=tuple(filter(None, stages)), held_back={}, lowers_revision=False, raises_revision=True)
+    return replace(
+        plan,
+        stages=with_raise_recorded(filter(None, stages)),
+        held_back={},
+        lowers_revision=False,
+        raises_revision=True,
+    )
 
 
 def _plan_undo_after_handover(
@@ -529,6 +548,14 @@ def _recorded_survivor(run_dirs: Mapping[str, RunDir], kind: str) -> str:
         if run_dir.manifest and run_dir.manifest.kind == kind:
             return run_dir.manifest.survivor
     return ""
+
+
+def _was_run_in_service(survey: Survey, run: str) -> bool:
+    """Return whether the run is finished, or its data still serves although an undo has opened it again."""
+    for node, run_dir in run_by_id(survey, run).dirs:
+        if run_dir.finished or (run_dir.undoing and node.is_healthy and has_data_for_undo_to_move(node, run_dir)):
+            return True
+    return False
 
 
 def _has_undo_begun(run_dirs: Mapping[str, RunDir]) -> bool:
