@@ -19,6 +19,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import EMPTY_REVISION, By, Comparison, Order, Replica, compare_replicas
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move, is_reset_copy_installed
 from fleetrecover.cluster.runs import Run, list_runs, run_by_id
+from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.etcd.seed import CAMPAIGNS, MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Proof, Restored, RunDir, Survey
@@ -65,6 +66,8 @@ def compare_backups_with_cluster(survey: Survey, run: str, *, originals_only: bo
         # Only a restore leads to another cluster id, and etcd's snapshot has no v2 store.
         if data.has_v2_keys and all(status.cluster_id != data.cluster_id for status in survey.healthy_statuses):
             v2_hosts.append(node.name)
+        if _is_lead_a_bump(data, found):
+            found = _compare_backup_by_keys(data)
         reason = (
             found.reason if found.order is Order.UNKNOWN else _describe_unmatched_backup_keys(survey, run, data, found)
         )
@@ -78,6 +81,22 @@ def compare_backups_with_cluster(survey: Survey, run: str, *, originals_only: bo
     if any(manifest.unverified for manifest in run_by_id(survey, run).manifests) and list_run_backups(survey, run):
         unknown.append(_("run {run} recovered from a database that could not be verified", run=run))
     return replace(best, unknown=tuple(unknown), v2_hosts=tuple(dict.fromkeys(v2_hosts)))
+
+
+def _is_lead_a_bump(data: KeptData, lead: Comparison) -> bool:
+    """Return whether a lead cannot be a number of writes, because each of those takes a log entry.
+
+    The backup then has a bump that was undone. The run that made the bump may have been cleaned, and its record with it.
+    """
+    return lead.revisions > max(data.index or data.applied or 0, BUMP_STEP // 2)
+
+
+def _compare_backup_by_keys(data: KeptData) -> Comparison:
+    """Compare a backup whose revision says nothing about its writes."""
+    if data.unmatched == 0 and data.differs is None and not _has_unapplied_writes(data):
+        return Comparison(Order.BEHIND)
+    reason = _("its revision was raised, and its latest writes could not be found in the running cluster")
+    return Comparison(Order.UNKNOWN, reason=reason)
 
 
 def has_cluster_lost_backed_up_data(survey: Survey, run: str) -> bool:
@@ -573,6 +592,8 @@ def compare_across_restores(survey: Survey, data: KeptData) -> Comparison:
         if (own_writes := compare_replicas(backup, start, by=by)).is_ahead:
             return _subtract_skipped_revisions(survey, data, own_writes)
         backup, voters = Replica.from_position(index=origin.index, revision=origin.revision), frozenset(origin.voters)
+        # It is only the snapshot, whose cluster may have had members replaced since. A member's id belongs to one cluster.
+        voters = voters if voters in carried else next((each for each in carried if each & voters), voters)
     if voters not in carried:
         return Comparison(Order.UNKNOWN, reason=_("it belongs to a different cluster than the running one"))
     revision, index = carried[voters]

@@ -514,3 +514,22 @@ def test_a_repair_may_be_undone_only_for_a_lead_that_no_recovery_explains():
     refuse_undoing_repair(survey(*nodes), SECOND_RUN, "repair")
     with pytest.raises(Refused, match="cannot undo a repair"):
         refuse_undoing_repair(survey(*nodes, node(3, run_dirs=(finished_run_dir(FIRST_RUN),))), SECOND_RUN, "repair")
+
+
+@pytest.mark.parametrize("part", ["withdrawn", "discarded-2"])
+@pytest.mark.parametrize(
+    ("more", "is_unknown"),
+    [({}, False), ({"unmatched": 3}, True), ({"unmatched": None}, True), ({"applied": 29}, True)],
+    ids=["no write of its own", "three keys", "keys not compared", "a write in its WAL"],
+)
+def test_a_bump_that_was_undone_is_no_loss_but_a_write_on_top_of_it_is(part, more, is_unknown) -> None:
+    """No record has that bump any more, because the run that made it is cleaned first."""
+    mine = finished_run_dir(FIRST_RUN, None, undone=True, finished=False)
+    mine = replace(mine, manifest=replace(mine.manifest, kind="repair"))
+    lead = beyond(data(part, revision=20 + 6 * 10**12, **more), mine=mine)
+    assert (lead.count, bool(lead.unknown)) == (0, is_unknown)
+
+
+def test_a_large_lead_that_the_log_can_hold_is_a_number_of_writes() -> None:
+    entries = dict.fromkeys(("index", "commit", "written"), 9_000_000)
+    assert beyond(data(revision=8_000_020, **entries)).revisions == 8_000_000

@@ -190,3 +190,14 @@ def test_clean_keeps_the_last_copy_of_the_v2_keys_after_a_restore():
         check(True, AcceptedLoss(100))
     assert "`fleetrecover clean r1 --accept-loss unknown`" in refusal.value.hint
     check(True, AcceptedLoss(unknown=True))
+
+
+@pytest.mark.parametrize(
+    ("voters", "written", "ahead"), [((1, 8, 9), 3, (0, 0)), ((1, 8, 9), 5, (2, 2)), ((7, 8, 9), 3, None)]
+)
+def test_the_data_of_an_undone_restore_is_compared_although_members_were_replaced_since(voters, written, ahead) -> None:
+    run_dir = kept(
+        "r1", ONE, FIRST, ONE.revision + BUMP + written - 3, written, "withdrawn", undone=True, finished=False
+    )
+    [old] = serving(OLD, 80, run_dir).nodes
+    assert lead(survey(replace(old, members=members(*voters))), run_dir.kept[0]) == ahead

@@ -8,12 +8,13 @@ from dataclasses import dataclass
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.lineage import compare_backups_with_cluster
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import can_undo, list_runs, run_kind_of
+from fleetrecover.cluster.runs import can_undo, list_runs, run_by_id, run_kind_of
 from fleetrecover.diagnosis.data_advice import restore_newer_backup_advice
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.language.message import format_bullet_list
+from fleetrecover.planning.undo.cancel import plan_cancel_idle_undos
 from fleetrecover.planning.undo.planner import run_paths_and_data_dir, why_unreachable
 from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, build_stage
 from fleetrecover.util.run_names import short_run_id
@@ -43,8 +44,7 @@ def refuse_any_unaccepted_loss(survey: Survey, runs: Sequence[str], accepted_los
     raise Refused(
         _("deleting these backups can lose writes permanently: {losses}", losses=losses),
         hint=_(
-            "`fleetrecover clean RUN` shows the loss of each of these runs: {runs}. To accept them all: `fleetrecover clean "
-            "--finished --accept-loss {loss}`",
+            "to accept the loss for {runs}: `fleetrecover clean --finished --accept-loss {loss}`",
             runs=", ".join(refusals),
             loss=needed.cli_argument,
         ),
@@ -196,6 +196,8 @@ def plan_backup_removal(survey: Survey, run: str) -> CleanPlan:
         for node in survey.nodes
         if not node.is_accessible
     ]
+    if undone := run_by_id(survey, run).undoes:  # the operator has not started it, and `runs` does not list it
+        notes.append(_("run {run} is part of the undo of run {undone}", run=run, undone=undone))
     lanes: list[list[Step]] = []
     frees: dict[str, int] = {}
     # Unmarked nodes go first, so that an interrupted clean leaves a run that is closed everywhere.
@@ -219,6 +221,8 @@ def plan_backup_removal(survey: Survey, run: str) -> CleanPlan:
         )
         for lane in lanes
     ]
+    # The run's directory has the only record of what an idle undo has stopped.
+    stages.insert(0, plan_cancel_idle_undos(survey, run))
     return CleanPlan(run, survey.fleet.cluster, tuple(p for p in stages if p is not None), frees, tuple(notes))
 
 
