@@ -15,7 +15,7 @@ from fleetrecover.language import _, ngettext
 from fleetrecover.language.message import join_paragraphs, join_steps
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import why_data_is_unmovable
-from fleetrecover.planning.run_record import unused_discard_dir_name
+from fleetrecover.planning.run_record import backup_dir_name
 from fleetrecover.steps import BackUpData, Step
 
 
@@ -29,11 +29,7 @@ def plan_left_out_backups(ctx: PlanContext) -> dict[str, list[Step]]:
             continue
         if any(data_move_findings(ctx.survey, node)):
             continue
-        run_dir = ctx.run_dir(node)
-        # `undo` returns the original, so data that has appeared since the run began must not take that name.
-        is_later = run_dir is not None and (run_dir.original or run_dir.no_data)
-        part = unused_discard_dir_name(ctx, node) if is_later else "original"
-        lanes[node.name] = [BackUpData(*ctx.step_location(node), part=part)]
+        lanes[node.name] = [BackUpData(*ctx.step_location(node), part=backup_dir_name(ctx, node))]
     return lanes
 
 

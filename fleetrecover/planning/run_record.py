@@ -143,6 +143,19 @@ def plan_withdraw_idle_restores(ctx: PlanContext, node: NodeFacts, *, takes_snap
     ]
 
 
+def backup_dir_name(ctx: PlanContext, node: NodeFacts) -> str:
+    """Return the name in the run directory for the node's present data.
+
+    `undo` puts `original` back, so data that has appeared since the run began must not take that name. The survivor's
+    does all the same, because its copy is made from there.
+    """
+    run_dir = ctx.run_dir(node)
+    # A run that was undone on the node starts over, and records the node again.
+    had_none = run_dir is not None and run_dir.no_data and not run_dir.undone and node.name != ctx.survivor
+    is_later = had_none or (run_dir is not None and run_dir.original)
+    return "original" if node.has_member_data and not is_later else unused_discard_dir_name(ctx, node)
+
+
 def unused_discard_dir_name(ctx: PlanContext, node: NodeFacts) -> str:
     """Return an unused name in the run directory for the data of a failed join."""
     own = f"{node.log.node_id:x}" if node.log is not None else "unread"

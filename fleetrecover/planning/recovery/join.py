@@ -32,7 +32,7 @@ from fleetrecover.planning.instances import (
 )
 from fleetrecover.planning.ownership import choose_data_owner
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.run_record import unused_discard_dir_name
+from fleetrecover.planning.run_record import backup_dir_name
 from fleetrecover.planning.space import why_no_space_to_join
 from fleetrecover.runtime import runtime_name_of
 from fleetrecover.steps import (
@@ -156,18 +156,12 @@ def plan_joiner_preparation(
 ) -> list[Step]:
     """Back up a joiner's old data and check its image and files. With `retains_data`, the data stays in place."""
     paths, data = ctx.run_paths(node), ctx.data_dir(node)
-    run_dir = ctx.run_dir(node)
     steps: list[Step] = []
     has_data = node.has_member_data
     # An etcd that crash-loops on an empty disk may bootstrap a new cluster at any moment, so expect data there too.
     crash_looping = not has_data and any(c.is_running for c in node.own_containers)
     if (has_data or crash_looping) and not retains_data:
-        part = (
-            unused_discard_dir_name(ctx, node)
-            if crash_looping or (run_dir is not None and run_dir.original)
-            else "original"
-        )
-        steps.append(BackUpData(node.name, paths, data, part=part))
+        steps.append(BackUpData(node.name, paths, data, part=backup_dir_name(ctx, node)))
     return [*steps, *ensure_image_and_files_steps(ctx, node, contact, joiner_definition(ctx, node, contact)[0])]
 
 

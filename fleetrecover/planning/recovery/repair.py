@@ -67,7 +67,7 @@ from fleetrecover.planning.recovery.join import (
     update_peer_urls_step,
     why_cannot_be_added,
 )
-from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run, unused_discard_dir_name
+from fleetrecover.planning.run_record import backup_dir_name, plan_close_stale_runs, plan_open_run
 from fleetrecover.steps import (
     BackUpData,
     BackUpServerFiles,
@@ -495,13 +495,10 @@ def _may_restart_hung(ctx: PlanContext, node: NodeFacts, member: ClusterMember, 
 
 def _back_up_k3s_server_steps(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> list[Step]:
     """Back up a k3s or RKE2 server's data, and the certificates of any cluster that it has founded."""
-    run_dir, steps = ctx.run_dir(node), list[Step]()
+    steps: list[Step] = []
     # One that runs on an empty disk may write data until it is stopped.
     if node.has_member_data or node.active_containers:
-        first = node.has_member_data and not (run_dir is not None and run_dir.original)
-        steps.append(
-            BackUpData(*ctx.step_location(node), part="original" if first else unused_discard_dir_name(ctx, node))
-        )
+        steps.append(BackUpData(*ctx.step_location(node), part=backup_dir_name(ctx, node)))
     if foreign := server_directory_with_foreign_ca(ctx.survey, node, contact):
         steps.append(BackUpServerFiles(*ctx.step_location(node), server=foreign))
     return steps
