@@ -107,9 +107,3 @@ class Crio(StaticPod):
     def images(self, name: str) -> tuple[Sequence[str], Sequence[str]]:
         """Use Podman, which shares CRI-O's images."""
         return ["podman", "images", "--quiet", name], ["podman", "load"]
-
-    def once(self, name: str, paths: Sequence[str], words: str) -> tuple[str, str]:
-        """Run the temporary container with Podman."""
-        mounts = [f"--volume={path}:{path}" for path in paths]
-        run = ["podman", "run", "--detach", "--name=begin", "--network=host", "--entrypoint=''", *mounts, name, words]
-        return " ".join(run), "podman stop --time=30 begin; podman rm begin"

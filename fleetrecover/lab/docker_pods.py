@@ -53,9 +53,3 @@ class DockerPod(StaticPod):
     def images(self, name: str) -> tuple[Sequence[str], Sequence[str]]:
         """Return Docker's commands that check for an image and that load one."""
         return ["docker", "images", "--quiet", name], ["docker", "load"]
-
-    def once(self, name: str, paths: Sequence[str], words: str) -> tuple[str, str]:
-        """Run the temporary container with Docker."""
-        mounts = [f"--volume={path}:{path}" for path in paths]
-        run = ["docker", "run", "--detach", "--name=begin", "--network=host", *mounts, name, words]
-        return " ".join(run), "docker stop --time=30 begin; docker rm begin"

@@ -18,10 +18,10 @@ import yaml
 
 from fleetrecover.commands import pods
 from fleetrecover.commands.pod_scripts import MANIFESTS
-from fleetrecover.lab import image, kubeadm, kubelets, systemd
+from fleetrecover.lab import growth, image, kubeadm, kubelets, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import ALONE, GROUPS_SEEN
-from fleetrecover.lab.layout import HostSpec, LabState
+from fleetrecover.lab.layout import PODS, HostSpec, LabState
 from fleetrecover.lab.packages import Progress, cache_directory
 from fleetrecover.lab.rke import SSL, parse_version_tuple
 from fleetrecover.lab.system import LabError, wait_until
@@ -29,6 +29,7 @@ from fleetrecover.language import _
 
 PKI = "/etc/kubernetes/pki/etcd"
 MANIFEST = f"{MANIFESTS}/etcd.yaml"
+_STAGED_MANIFEST = f"{MANIFESTS}.etcd.yaml"
 LAB_FLAGS = ("initial-cluster", "initial-cluster-state", "election-timeout", "heartbeat-interval")
 """The flags in which the lab's etcd differs from that of `kubeadm init`."""
 
@@ -106,10 +107,16 @@ def _build_image_archive(layer: Path, name: str, entrypoint: Sequence[str]) -> P
     return target
 
 
+def _is_grown_by_kubeadm(hosts: Sequence[HostSpec]) -> bool:
+    """Return whether the members join one at a time. Other installers list all members, and start them together."""
+    return all(each.runtime in PODS for each in hosts)
+
+
 def build_kubeadm_etcd_flags(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int) -> dict[str, str]:
     """etcd's, as kubeadm gives them: the first node begins a cluster of itself, each next one joins those before it."""
-    before = hosts[: spec.number]
-    more = {"initial-cluster-state": "existing"} if len(before) > 1 else {}
+    is_grown = _is_grown_by_kubeadm(hosts)
+    peers = hosts[: spec.number] if is_grown else hosts
+    more = {"initial-cluster-state": "existing"} if is_grown and len(peers) > 1 else {}
     new = parse_version_tuple(version) >= (3, 6)
     checks = {"feature-gates": "InitialCorruptCheck=true"} if new else {"experimental-initial-corrupt-check": "true"}
     given = {
@@ -121,7 +128,7 @@ def build_kubeadm_etcd_flags(spec: HostSpec, hosts: Sequence[HostSpec], version:
         **checks,
         "heartbeat-interval": str(election // 10),
         "initial-advertise-peer-urls": f"https://{spec.address}:2380",
-        "initial-cluster": ",".join(f"{peer.member}=https://{peer.address}:2380" for peer in before),
+        "initial-cluster": ",".join(f"{peer.member}=https://{peer.address}:2380" for peer in peers),
         **more,
         "key-file": f"{PKI}/server.key",
         "listen-client-urls": f"https://127.0.0.1:2379,https://{spec.address}:2379",
@@ -221,23 +228,28 @@ class StaticPod:
         build_etcd_image_archive(version, progress)
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
-        """The services, the image, the manifest. The data of the cluster is made before the kubelet runs it."""
+        """Install the services, the image and the manifest. A host without data joins the hosts before it."""
         self.install(lab, spec)
         self._await_engine(lab, spec)  # `clear` has restarted it
         self.import_image(lab, spec, version)
         lab.shell(spec.name, build_certificate_script(spec))
         state = lab.state
-        if start and not (lab.host(spec.name).path("/var/lib/etcd") / "member").exists():
-            self.bootstrap_cluster(lab, spec, version)
+        has_data = (lab.host(spec.name).path("/var/lib/etcd") / "member").exists()
+        joins = start and not has_data and spec.number > 1 and _is_grown_by_kubeadm(state.hosts)
+        if start:
+            lab.shell(spec.name, "systemctl start kubelet")  # it boots while the host waits for its turn
+        if joins:
+            growth.add_member_in_turn(lab, spec, version)
         if state.kubernetes_version:
             given = build_kubeadm_etcd_flags(spec, state.hosts, version, state.election)
             kubeadm.write_etcd_manifest(lab, spec, version, {name: given[name] for name in LAB_FLAGS if name in given})
         else:
-            lab.write(
-                spec.name, MANIFEST, render_etcd_manifest(spec, state.hosts, version, state.election).encode(), "600"
-            )
-        if start:
-            lab.shell(spec.name, "systemctl start kubelet")
+            manifest = render_etcd_manifest(spec, state.hosts, version, state.election)
+            # The kubelet would also run the temporary file that `write` makes beside its target.
+            lab.write(spec.name, _STAGED_MANIFEST, manifest.encode(), "600")
+            lab.shell(spec.name, f"mv {_STAGED_MANIFEST} {MANIFEST}")
+        if joins:
+            growth.promote_member(lab, spec)
 
     def install(self, lab: HostAccess, spec: HostSpec) -> None:
         """Install the container runtime and the kubelet as services."""
@@ -307,31 +319,6 @@ class StaticPod:
         """Return the commands that check for an image and that load one from standard input."""
         ctr = ["ctr", "-n", "k8s.io", "images"]
         return [*ctr, "ls", "-q", f"name=={name}"], [*ctr, "import", "-"]
-
-    def bootstrap_cluster(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
-        """Bootstrap the cluster with a temporary etcd on all hosts at once, which is faster than kubeadm's joins."""
-        state = lab.state
-        together = build_kubeadm_etcd_flags(spec, state.hosts, version, state.election)
-        together.pop("initial-cluster-state", None)
-        together["initial-cluster"] = ",".join(f"{peer.member}=https://{peer.address}:2380" for peer in state.hosts)
-        words = " ".join(f"--{name}={value}" for name, value in together.items())
-        run, end = self.once(kubeadm_etcd_image_name(version), ("/var/lib/etcd", PKI), f"etcd {words}")
-        lab.shell(spec.name, run)
-        client = lab.client()
-        wait_until(
-            lambda: client.healthy(spec.name), _("the first start of etcd on {host}", host=spec.name), timeout=90
-        )
-        lab.shell(spec.name, end)
-
-    def once(self, name: str, paths: Sequence[str], words: str) -> tuple[str, str]:
-        """Return the commands that run an image as the container `begin` on the host's network, and that remove it."""
-        ctr = "ctr --namespace k8s.io"
-        mounts = " ".join(f"--mount type=bind,src={path},dst={path},options=rbind:rw" for path in paths)
-        return (
-            f"{ctr} run --detach --null-io --net-host {mounts} {name} begin {words}",
-            f"{ctr} tasks kill --signal SIGTERM begin; until {ctr} tasks delete begin >/dev/null 2>&1; do sleep 0.1; done;"
-            f" {ctr} containers delete begin",
-        )
 
     def stop(self, lab: HostAccess, spec: HostSpec) -> None:
         """Have the kubelet stop the pod."""
