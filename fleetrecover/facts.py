@@ -820,8 +820,9 @@ class NodeFacts:
     is_secondary: bool = field(default=False, kw_only=True)  # its instance called `etcd` is another cluster's
     taken_name: str = field(default="", kw_only=True)  # the instance's name, if a container that is no etcd has it
     data_users: tuple[DataUser, ...] = field(default=(), kw_only=True)  # those that the fence would not stop
-    # The addresses that call its peer port, and that it does not call. Read only if it has rejected another cluster.
+    # The addresses that call its peer port, and that it does not call. Read if it is the only member, or rejects peers.
     peer_callers: tuple[str, ...] | None = field(default=None, kw_only=True)
+    answering_callers: tuple[str, ...] = field(default=(), kw_only=True)  # those of them whose own peer port is open
     check: DataCheck | None = None
     pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
 
