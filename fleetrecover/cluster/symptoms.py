@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from ipaddress import ip_address
 
 from fleetrecover.cluster.members import addresses_of
+from fleetrecover.etcd.symptoms import OTHER_CLUSTER
 from fleetrecover.facts import NodeFacts, Survey
 
 STALLED = 5.0
@@ -59,16 +60,25 @@ def has_lost_address(node: NodeFacts) -> bool:
     return bool(node.lost_addresses or node.lost_peer_addresses)
 
 
-def has_rejected_other_cluster(node: NodeFacts) -> bool:
-    """Return whether a healthy member has rejected requests of another cluster again and again in the last minute."""
-    return node.is_healthy and node.symptoms is not None and any(not each.address for each in node.symptoms.rejections)
+def is_sole_member(node: NodeFacts) -> bool:
+    """Return whether the node serves a cluster that has no other member."""
+    return node.is_healthy and node.members is not None and len(node.members) == 1
 
 
-def find_callers_outside_inventory(survey: Survey) -> list[str]:
-    """Return the addresses that call a member which rejects another cluster, and that no host of the inventory has."""
+def unknown_peer_error(node: NodeFacts) -> str:
+    """Return the error with which a healthy member has kept rejecting an etcd that is no member in the last minute, or ""."""
+    if not node.is_healthy or node.symptoms is None:
+        return ""
+    errors = [each.error for each in node.symptoms.rejections if not each.address]
+    if not is_sole_member(node):  # a member that has just joined does not know all its peers yet
+        errors = [each for each in errors if each == OTHER_CLUSTER]
+    return next(iter(errors), "")
+
+
+def addresses_outside_inventory(survey: Survey, addresses: Iterable[str]) -> list[str]:
+    """Return those of the IP addresses that no host of the inventory has."""
     listed = {address for node in survey.nodes for address in addresses_of(node)}
-    callers = {address for node in survey.nodes for address in node.peer_callers or ()}
-    return sorted(address for address in callers - listed if not ip_address(address).is_loopback)
+    return sorted(address for address in set(addresses) - listed if not ip_address(address).is_loopback)
 
 
 def has_fault_outlasting_recovery(node: NodeFacts) -> bool:

@@ -22,6 +22,7 @@ from fleetrecover.cluster.symptoms import CORRUPT, NOSPACE, raised_alarm_kinds
 from fleetrecover.diagnosis.data_advice import conflict_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of, sort_by_severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, build_blocked_diagnosis
+from fleetrecover.diagnosis.rules.callers import outside_callers_finding
 from fleetrecover.diagnosis.rules.damage import undecided_content_finding
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, wiped_cluster_finding, with_conflict_sides
 from fleetrecover.diagnosis.rules.members import (
@@ -39,7 +40,6 @@ from fleetrecover.diagnosis.rules.reachability import (
 )
 from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, writes_missing_from_wal_finding
 from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, block_if_restore_is_open, open_run_finding
-from fleetrecover.diagnosis.rules.symptoms import rejected_cluster_finding
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
@@ -61,10 +61,6 @@ def diagnose_with_quorum(
     beside = second_quorum_finding(survey, known)
     if beside is not None:
         return build_blocked_diagnosis(beside, known, None, found, run)
-    # The inventory may be one side of a split. test_a_member_that_more_hosts_call_from_another_cluster_gets_no_plan
-    outside = rejected_cluster_finding(survey)
-    if outside is not None and outside.severity is Severity.ERROR:
-        return build_blocked_diagnosis(outside, known, None, found, run)
     sides = find_split_brain_sides(survey)
     # A repair would replace a disk that has more than the cluster. In a split brain there is no one cluster to compare with.
     better = find_nodes_ahead_of_cluster(survey, hosts_discarded_by_run(survey, run)) if not sides else ()
@@ -107,6 +103,7 @@ def _diagnose_and_choose_remedy(
 ) -> Diagnosis:
     """Choose the remedy for one available cluster. `degrading` are those of the findings that make it degraded."""
     whole = not any(finding_type_of(finding.code).needs_repair and not finding.waits for finding in degrading)
+    changes_members = not whole
     # A new member gets the WAL, so it would never get writes that are only in a database.
     lacking = None if whole else writes_missing_from_wal_finding(survey.healthy_nodes)
     if lacking is not None:
@@ -126,6 +123,12 @@ def _diagnose_and_choose_remedy(
             Verdict.HEALTHY, closing, known, sort_by_severity(found), open_run=run, why=_describe_healthy_members(known)
         )
     remedy = closing if whole else Remedy.REPAIR
+    outside = outside_callers_finding(survey)
+    may_be_one_side = outside is not None and outside.severity is Severity.ERROR
+    # The callers may have the cluster's data, so this side is neither rebuilt nor called recovered. A cure that changes no
+    # member is safe on either side, and an open run must be able to end. test_one_answering_caller_blocks_a_sole_member
+    if outside is not None and may_be_one_side and run is None and (changes_members or remedy is Remedy.NONE):
+        return build_blocked_diagnosis(outside, known, None, found, run)
     vain = _unusable_survivor_finding(survey, options) if remedy is Remedy.REPAIR else None
     if vain is not None:
         return replace(build_blocked_diagnosis(vain, known, None, found, run), verdict=Verdict.DEGRADED)
@@ -133,7 +136,8 @@ def _diagnose_and_choose_remedy(
         "the cluster has quorum, but {message}",
         message=join_text("; ", (finding.message for finding in sort_by_severity(degrading)[:3])),
     )
-    return Diagnosis(Verdict.DEGRADED, remedy, known, sort_by_severity(found), open_run=run, why=why)
+    verdict = Verdict.UNDETERMINED if may_be_one_side else Verdict.DEGRADED
+    return Diagnosis(verdict, remedy, known, sort_by_severity(found), open_run=run, why=why)
 
 
 def turn_repair_into_rebuild(survey: Survey, options: RecoverOptions, repair: Diagnosis) -> Diagnosis:

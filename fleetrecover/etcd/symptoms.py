@@ -50,14 +50,16 @@ _AT_EVERY_START = re.compile(
     "simple token is not cryptographically signed|Running http and grpc server on single port"
     "|Deprecated '--logger=capnslog'"
 )
-_OTHER_CLUSTER = "cluster ID mismatch"
+OTHER_CLUSTER = "cluster ID mismatch"
+_UNKNOWN_PEER = re.compile(f"{OTHER_CLUSTER}|failed to find remote peer|failed to find member")
+"""A request from an etcd that is no member. A cluster that was begun anew can have the ID of its predecessor."""
 _REJECTIONS, _REJECTION_WINDOW = 5, 60.0
 """So many rejections within so many seconds are no single attempt. A peer tries several times a second."""
 
 
 @dataclass(frozen=True)
 class Rejection:
-    """A host whose connections a member keeps rejecting. For a request from another cluster, etcd logs no `address`.
+    """A host whose connections a member keeps rejecting. For a request from an etcd that is no member, `address` is empty.
 
     Only newer versions say whether it was `on_peer_port`. Otherwise the host may be a client.
     """
@@ -201,8 +203,8 @@ def _find_rejected_connections(aged_records: Sequence[tuple[float, LogRecord]]) 
             # An expired certificate's error goes on with the current time.
             error = found["error"].replace('\\"', "").partition(": current time")[0][:160]
             counts[Rejection(found["address"], error, on_peer_port="on peer endpoint" in record.text)] += 1
-        elif _OTHER_CLUSTER in record.text:
-            counts[Rejection("", _OTHER_CLUSTER, on_peer_port=True)] += 1
+        elif unknown := _UNKNOWN_PEER.search(record.text):
+            counts[Rejection("", unknown[0], on_peer_port=True)] += 1
     return tuple(each for each, count in counts.items() if count >= _REJECTIONS)
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from ipaddress import ip_address
 
 from fleetrecover.cluster.members import host_of_url, member_id_of
 from fleetrecover.cluster.symptoms import has_lost_address
@@ -77,7 +76,7 @@ def draft_from_node(node: NodeFacts, cluster: str, *, answering: Collection[str]
             why = _("not among those members, but this cluster's etcd answers there")
             draft = _add_hosts_by_address(draft, named, answering, why)
             draft = _add_candidate_hosts(draft, node, named, _("--initial-cluster of {name}", name=container.name))
-    callers = [(address, address) for address in node.peer_callers or () if not ip_address(address).is_loopback]
+    callers = [(address, address) for address in node.answering_callers]
     return _add_candidate_hosts(draft, node, callers, _("the connections to etcd's peer port"))
 
 

@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import Sequence
 from dataclasses import replace
+from ipaddress import ip_address
 from typing import Any
 
 from fleetrecover.cluster.instances import certificate_paths_on_host, own_container_in_fleet
 from fleetrecover.cluster.members import port_of_url
 from fleetrecover.cluster.symptoms import (
     LOG_UNKNOWN,
-    has_rejected_other_cluster,
     has_unreadable_etcd_log,
+    is_sole_member,
+    unknown_peer_error,
     was_stopped_repeatedly,
 )
 from fleetrecover.commands import rancher, symptoms
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.evidence import CertificateFiles
+from fleetrecover.commands.evidence import CertificateFiles, probe_tcp_ports
 from fleetrecover.commands.symptoms import read_last_unit_exit, read_pod_stop_causes
 from fleetrecover.etcd.output import FORGOTTEN, find_fatal_error
 from fleetrecover.etcd.symptoms import (
@@ -77,7 +80,7 @@ def flush_times_probe(fleet: Fleet, node: NodeFacts) -> Probe[FlushTimes | None]
 
 
 def collect_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
-    """Add the member's symptoms. Only a member that has some costs another round trip."""
+    """Add the member's symptoms. Only a member that has some, or is the only one, costs another round trip."""
     own, probe = own_container_in_fleet(fleet, node), notable_log_lines_probe(fleet, node)
     if own is None or probe is None:
         return node
@@ -98,7 +101,22 @@ def collect_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeF
     for (fact, each), result in zip(wanted.items(), results, strict=True):
         if (value := reader.try_parse(each, result)[0]) is not None:
             node = replace(node, **{fact: value})
+    if node.peer_callers:
+        node = replace(node, answering_callers=_find_answering_callers(reader, node.peer_callers, _peer_port(own)))
     return _collect_last_stop(fleet, reader, node, own) if was_stopped_repeatedly(node) else node
+
+
+def _peer_port(own: Container) -> int:
+    urls = own.config.listen_peer_urls if own.config is not None else ()
+    return port_of_url(next(iter(urls), ""))
+
+
+def _find_answering_callers(reader: NodeReader, callers: Sequence[str], port: int) -> tuple[str, ...]:
+    """Return the callers that listen on the peer port themselves. A monitor connects to that port too, but has none."""
+    # At a loopback address, the member itself would answer.
+    probe = probe_tcp_ports([(each, each, port) for each in callers if not ip_address(each).is_loopback])
+    answers = reader.try_parse(probe, reader.run_batch([probe])[0])[0] or ()
+    return tuple(each.address for each in answers if each.answer == "open")
 
 
 def _with_recurring_panic(node: NodeFacts, own: Container, log: str, now: float) -> NodeFacts:
@@ -175,9 +193,9 @@ def _cause_probes(fleet: Fleet, node: NodeFacts, own: Container) -> dict[str, Pr
         wanted["flush_times"] = flushes
     if was_stopped_repeatedly(node):
         wanted["stoppers"] = symptoms.find_what_stops_etcd()
-    if has_rejected_other_cluster(node) and own.config is not None:
-        port = port_of_url(next(iter(own.config.listen_peer_urls), ""))
-        wanted["peer_callers"] = symptoms.find_peer_port_callers(port, on_host_network=own.network == "host")
+    # A wiped first member looks healthy, and its log need not show the former members that still call it.
+    if (is_sole_member(node) or unknown_peer_error(node)) and own.config is not None:
+        wanted["peer_callers"] = symptoms.find_peer_port_callers(_peer_port(own), on_host_network=own.network == "host")
     if owners := _file_ownership_probe(fleet, node, own):
         wanted["foreign_files"] = owners
     return wanted

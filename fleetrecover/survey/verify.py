@@ -7,7 +7,7 @@ from dataclasses import replace
 from enum import Enum, auto
 from functools import partial
 
-from fleetrecover.cluster.symptoms import find_callers_outside_inventory
+from fleetrecover.cluster.symptoms import addresses_outside_inventory
 from fleetrecover.cluster.versions import etcd_version_of, oldest_running_version
 from fleetrecover.commands import bump
 from fleetrecover.commands.etcdctl import Etcdctl
@@ -231,7 +231,11 @@ def needs_full_final_survey(before: Survey, plan: Plan) -> bool:
     only if `diagnose` could find something in them, so that both commands agree. A long log takes as long to read as it
     took to send.
     """
-    if any(map(_has_cert_issue_or_supervisor, before.nodes)) or find_callers_outside_inventory(before):
+    if any(map(_has_cert_issue_or_supervisor, before.nodes)):
+        return True
+    callers = [address for node in before.nodes for address in node.peer_callers or ()]
+    # The callers of a sole member show only once it runs.
+    if len(before.nodes) == 1 or addresses_outside_inventory(before, callers):
         return True
     return oldest_running_version(before) >= FIRST and not _reseeds_all_with_intact_data(before, plan)
 

@@ -15,19 +15,17 @@ from fleetrecover.cluster.placement import find_misplaced_members
 from fleetrecover.cluster.removed_members import find_returned_members
 from fleetrecover.cluster.symptoms import (
     FREQUENT_ELECTIONS,
-    find_callers_outside_inventory,
     has_fault_outlasting_recovery,
-    has_rejected_other_cluster,
     has_slow_disk,
     is_impaired_by_slow_disk,
     was_stopped_repeatedly,
 )
-from fleetrecover.diagnosis.advice import format_host_entries
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
+from fleetrecover.diagnosis.rules.callers import REJECTED_STRANGER, outside_callers_finding
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.etcd.symptoms import WINDOW, Rejection
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, NN_, _, format_text, join_text
+from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.runtime import manual
 
 _MINUTES = round(WINDOW / 60)
@@ -130,15 +128,7 @@ def _repeated_stop_findings(node: NodeFacts) -> Iterator[Finding]:
     )
 
 
-_REJECTED_STRANGER = FindingType(
-    "peer-rejected",
-    Severity.WARNING,
-    N_("{node} keeps rejecting the peer {peer}, which is not in the inventory ({error})"),
-    N_("if that host belongs to the cluster, add it to the inventory and run `{diagnose}`. Otherwise stop its etcd"),
-    waits=True,
-)
-
-_REJECTED_HOST = _REJECTED_STRANGER.with_wording(N_("{member} keeps rejecting {node} ({error})"), "", waits=False)
+_REJECTED_HOST = REJECTED_STRANGER.with_wording(N_("{member} keeps rejecting {node} ({error})"), "", waits=False)
 
 
 _BETWEEN_PEERS = ("bad certificate", "failed to verify", "does not match")
@@ -167,7 +157,7 @@ def _rejected_peer_finding(survey: Survey, member: NodeFacts, rejection: Rejecti
     is_peer = rejection.on_peer_port and any(words in rejection.error for words in _BETWEEN_PEERS)
     if not is_peer and rejection.address not in _initial_cluster_addresses(survey, member):
         return None
-    return _REJECTED_STRANGER.build_finding(
+    return REJECTED_STRANGER.build_finding(
         member.name, peer=rejection.address, error=rejection.error, diagnose=Rerun(("diagnose",))
     )
 
@@ -178,54 +168,6 @@ def _initial_cluster_addresses(survey: Survey, node: NodeFacts) -> set[str]:
     if own is None or own.config is None:
         return set()
     return {host_of_url(url) for urls in own.config.initial_cluster.values() for url in urls}
-
-
-_REJECTED_CLUSTER = _REJECTED_STRANGER.with_wording(
-    NN_(
-        "{node} keeps rejecting another etcd cluster (cluster ID mismatch). The inventory lacks the caller {callers}",
-        "{node} keeps rejecting another etcd cluster (cluster ID mismatch). The inventory lacks the callers {callers}",
-    ),
-    N_(
-        "that cluster may have newer data. To compare both, add this to hosts.toml:{entries}\nThen run `{diagnose}`. If "
-        "that cluster is no longer needed, stop its etcd instead"
-    ),
-)
-
-_REJECTED_UNKNOWN_CLUSTER = _REJECTED_STRANGER.with_wording(
-    N_("{node} keeps rejecting another etcd cluster (cluster ID mismatch). The callers' addresses could not be read"),
-    N_(
-        "look for the hosts that connect to the peer port. Add them to the inventory and run `{diagnose}`, or stop "
-        "their etcd"
-    ),
-)
-
-
-def rejected_cluster_finding(survey: Survey) -> Finding | None:
-    """Return the finding for an available cluster that another one keeps calling from outside the inventory.
-
-    It is an error if the callers outnumber the inventory's hosts, which may then be the smaller side of a split. A member
-    that was restored alone is such a side, and a repair would declare it recovered.
-    """
-    rejecting = [node for node in survey.nodes if has_rejected_other_cluster(node)]
-    # A host of the inventory may be the caller, from a second address. It has a finding of its own.
-    may_call = [
-        node for node in survey.nodes if not node.is_healthy and (node.active_containers or not node.is_accessible)
-    ]
-    if not rejecting or may_call or len({each.cluster_id for each in survey.healthy_statuses}) > 1:
-        return None
-    name, diagnose = rejecting[0].name, Rerun(("diagnose",))
-    if callers := find_callers_outside_inventory(survey):
-        return _REJECTED_CLUSTER.build_finding(
-            name,
-            len(callers),
-            severity=Severity.ERROR if len(callers) > len(survey.nodes) else None,
-            callers=", ".join(callers),
-            entries=format_host_entries({address.replace(":", "-"): address for address in callers}),
-            diagnose=diagnose,
-        )
-    # The log shows a mismatch for a minute after it has ended. It counts only while the connections are unknown.
-    unknown = [node.name for node in rejecting if node.peer_callers is None]
-    return _REJECTED_UNKNOWN_CLUSTER.build_finding(unknown[0], diagnose=diagnose) if unknown else None
 
 
 WRONG_OWNER = FindingType(
@@ -288,7 +230,7 @@ def symptom_findings(survey: Survey) -> Iterator[Finding]:
     yield from filter(None, [slow_disk_finding(survey.nodes)])
     yield from _frequent_election_findings(survey)
     yield from _rejected_peer_findings(survey)
-    yield from filter(None, [rejected_cluster_finding(survey)])
+    yield from filter(None, [outside_callers_finding(survey)])
     for node in survey.nodes:
         yield from _repeated_stop_findings(node)
         yield from wrong_file_owner_findings(survey, node)

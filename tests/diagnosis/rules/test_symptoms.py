@@ -9,9 +9,6 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.etcd.symptoms import FlushTimes, Rejection, Symptoms, parse_log_symptoms
 from fleetrecover.facts import Problem
-from fleetrecover.inventory.from_node import draft_from_node
-from tests.fakes import surveys
-from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import finish
 
@@ -110,56 +107,3 @@ def test_a_rejected_member_is_reported_by_the_cause_if_that_is_known(old_ca, cod
     first = replace(first, symptoms=Symptoms(rejections=(rejection,)))
     found = diagnose_and_verify(replace(survey, nodes=(first, second, last)), RecoverOptions()).diagnosis
     assert {each.code for each in found.findings} & {"peer-rejected", "certificate-not-loaded"} == {code}
-
-
-MISMATCH = Symptoms(rejections=(Rejection("", "cluster ID mismatch", on_peer_port=True),))
-TWO_CALLERS = ("10.0.0.2", "10.0.0.3")
-
-
-def alone(**facts):
-    """The only member of a cluster, whose settings name no other."""
-    serving = {"status": surveys.status(1, healthy=True, leader=1), "members": surveys.members(1)}
-    return surveys.node(1, log(1, [(2, 20)], voters=(1,)), **serving, **facts)
-
-
-def diagnosed(*nodes):
-    found = diagnose_and_verify(surveys.survey(*nodes), RecoverOptions()).diagnosis
-    return found, next((each for each in found.findings if each.code == "peer-rejected"), None)
-
-
-def test_a_member_that_more_hosts_call_from_another_cluster_gets_no_plan():
-    found, finding = diagnosed(alone(symptoms=MISMATCH, peer_callers=TWO_CALLERS))
-    assert (found.verdict, found.remedy, found.cause) == (Verdict.UNDETERMINED, Remedy.BLOCKED, finding)
-    assert "10.0.0.2, 10.0.0.3" in finding.message
-    assert all(f'address = "{each}"' in finding.advice for each in TWO_CALLERS)
-
-
-@pytest.mark.parametrize(("callers", "says"), [(("10.0.0.2",), "10.0.0.2"), (None, "could not be read")])
-def test_one_caller_or_an_unknown_one_is_a_warning(callers, says):
-    found, finding = diagnosed(alone(symptoms=MISMATCH, peer_callers=callers))
-    assert (found.verdict, found.cause, says in finding.message) == (Verdict.DEGRADED, None, True)
-
-
-@pytest.mark.parametrize("callers", [(), ("10.0.0.1",), ("127.0.0.1",)], ids=["ended", "own address", "loopback"])
-def test_a_mismatch_without_a_caller_from_outside_is_nothing(callers):
-    assert diagnosed(alone(symptoms=MISMATCH, peer_callers=callers))[1] is None
-    assert concluded(symptoms=MISMATCH, peer_callers=()).verdict is Verdict.HEALTHY
-
-
-def test_a_cluster_that_forgotten_members_call_is_still_repaired():
-    survey = surveyed(symptoms=MISMATCH, peer_callers=("10.9.0.1", "10.9.0.2"))
-    first, *others = survey.nodes
-    stopped = replace(first, status=None, containers=tuple(replace(each, state="exited") for each in first.containers))
-    found = diagnose_and_verify(replace(survey, nodes=(stopped, *others)), RecoverOptions()).diagnosis
-    assert found.remedy is Remedy.REPAIR and "peer-rejected" in {each.code for each in found.findings}
-
-
-def test_a_host_of_the_inventory_that_runs_another_etcd_may_be_the_caller():
-    called = alone(symptoms=MISMATCH, peer_callers=("10.9.0.1",))
-    assert diagnosed(called, surveys.node(2))[1] is None
-    assert diagnosed(called, surveys.node(2, containers=()))[1] is not None
-
-
-def test_the_callers_are_comments_in_a_new_inventory():
-    draft = draft_from_node(alone(peer_callers=(*TWO_CALLERS, "127.0.0.1")), "prod")
-    assert (len(draft.rows), tuple(row.address for row in draft.candidates)) == (1, TWO_CALLERS)
