@@ -20,6 +20,7 @@ from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth, delayed_components_advice
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.callers import REJECTED_STRANGER
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE
 from fleetrecover.diagnosis.verification import (
     Expectation,
@@ -661,6 +662,9 @@ def with_run_marked_closed(survey: Survey, run: str) -> Survey:
 
 def _exit_code_from_conclusion(conclusion: Conclusion) -> int:
     """Return the exit code of a recovery that passed its check, from the diagnosis of the final survey."""
+    cause = conclusion.diagnosis.cause
+    if cause is not None and cause.code == REJECTED_STRANGER.code:
+        return Verdict.DEGRADED.exit_code  # the run is complete, and only the operator can deal with the callers
     serves = conclusion.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
     return conclusion.exit_code if serves else StoppedPartWay.code
 
