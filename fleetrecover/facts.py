@@ -739,6 +739,7 @@ class DataCheck:
     failure: str = ""
     lost_keys: tuple[tuple[str, str], ...] = field(default=(), repr=False)
     unverified: str = ""
+    is_outlier: bool = field(default=False, kw_only=True)  # the damage is that its content is not the one that is kept
 
 
 @dataclass(frozen=True)
@@ -830,6 +831,11 @@ class NodeFacts:
     def damage(self) -> str:
         """The damage that keeps etcd from starting on the files in place, or makes it serve less than it acknowledged."""
         return self.check.damage if self.check is not None else ""
+
+    @property
+    def is_outlier(self) -> bool:
+        """Whether it does not serve, and is to be replaced because its content is not the one that is kept."""
+        return self.check is not None and self.check.is_outlier
 
     @property
     def database_doubt(self) -> str:
@@ -994,6 +1000,15 @@ class Hashes:
 
 
 @dataclass(frozen=True)
+class ContentComparison:
+    """Whether two members have the same keys and values at `revision`, the highest that both have."""
+
+    hosts: tuple[str, str]
+    revision: int
+    is_equal: bool
+
+
+@dataclass(frozen=True)
 class Survey:
     """The facts of all nodes at one time, in inventory order. `taken_at` is in ISO 8601, UTC.
 
@@ -1010,6 +1025,8 @@ class Survey:
     binaries: Binaries | None = None
     hashes: Hashes | None = field(default=None, kw_only=True, compare=False)  # if the members were compared
     sightings: tuple[Sighting, ...] = field(default=(), kw_only=True)
+    # One for each pair that could be compared; None unless a member has failed etcd's initial corruption check.
+    comparisons: tuple[ContentComparison, ...] | None = field(default=None, kw_only=True)
 
     @cached_property
     def derived_cache(self) -> dict[Hashable, Any]:
