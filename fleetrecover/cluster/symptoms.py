@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from ipaddress import ip_address
 
 from fleetrecover.cluster.members import addresses_of
-from fleetrecover.etcd.symptoms import OTHER_CLUSTER
+from fleetrecover.etcd.symptoms import INCONSISTENT, OTHER_CLUSTER
 from fleetrecover.facts import NodeFacts, Survey
 
 STALLED = 5.0
@@ -58,6 +58,12 @@ def was_stopped_repeatedly(node: NodeFacts) -> bool:
 def has_lost_address(node: NodeFacts) -> bool:
     """Return whether the host no longer has an address that its etcd listens on or advertises."""
     return bool(node.lost_addresses or node.lost_peer_addresses)
+
+
+def has_failed_corruption_check(node: NodeFacts) -> bool:
+    """Return whether etcd has exited because a peer's hash differs from its own, and has not served since."""
+    is_logged = INCONSISTENT in node.last_error or (node.symptoms is not None and node.symptoms.inconsistent)
+    return is_logged and not node.is_healthy
 
 
 def is_sole_member(node: NodeFacts) -> bool:

@@ -38,6 +38,7 @@ from fleetrecover.diagnosis.finding import (
 )
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, build_blocked_diagnosis
 from fleetrecover.diagnosis.rules.certificates import certificate_validity_findings, expired_quorum_finding
+from fleetrecover.diagnosis.rules.contents import no_agreed_content_finding
 from fleetrecover.diagnosis.rules.damage import explain_no_survivor_by_damage
 from fleetrecover.diagnosis.rules.elections import (
     describe_why_no_leader,
@@ -156,6 +157,7 @@ def diagnose_without_quorum(
         _block_if_leader_is_reported(outage)
         or _block_if_certificates_expired(outage)
         or _diagnose_open_run(outage)
+        or _block_if_no_content_is_agreed(outage)
         or _choose_survivor_and_diagnose(outage)
     )
 
@@ -195,6 +197,16 @@ def _diagnose_open_run(outage: _Outage) -> Diagnosis | None:
         return None
     return diagnose_run_to_resume(
         outage.survey, outage.options, outage.members, outage.candidates, outage.findings, run
+    )
+
+
+def _block_if_no_content_is_agreed(outage: _Outage) -> Diagnosis | None:
+    """The logs would choose a survivor, whose database may be the faulty one. An unreachable voter may settle that."""
+    undecided = no_agreed_content_finding(outage.survey)
+    if undecided is None:
+        return None
+    return _block_if_voters_unreachable(outage, NoChoice(undecided.message)) or outage.build_blocked_diagnosis(
+        undecided
     )
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
-from fleetrecover.etcd.bbolt import iter_key_revisions
+from fleetrecover.etcd.bbolt import iter_key_revisions, walk_buckets
 from fleetrecover.etcd.pages import ReadPages, count_key_rows, plan_key_rows_read, run_read_plan
 from fleetrecover.etcd.protobuf import BYTES, VARINT
 
@@ -79,3 +79,36 @@ def count_existing_keys(read: ReadPages, source: str) -> int | None:
         count_key_rows(read, source)  # reads the pages, but not their records
         return None
     return len(existing)
+
+
+@dataclass(frozen=True)
+class ContentHash:
+    """Hashes of the keys at a revision, and of the writes before it. They are comparable only within this process."""
+
+    keys: int
+    history: int
+
+
+def hash_key(key: bytes, value: bytes, version: int, revision: int) -> int:
+    """Return one key's part of `ContentHash.keys`, which is the sum of these."""
+    return hash((key, value, version, revision))
+
+
+def hash_content(read: ReadPages, revision: int, compacted: int) -> ContentHash:
+    """Hash a database at `revision`, with the history above the revision `compacted`. Raises FormatError."""
+    newest: dict[int, int] = {}
+    history = 0
+    for name, rows in walk_buckets(read):
+        for position, row in rows if name == b"key" else ():
+            write = parse_key_version((0, position, row))
+            if write.revision > revision:
+                break
+            if not write.key:  # `etcdutl --bump-revision` adds such a row
+                continue
+            if write.value is None:
+                newest.pop(hash(write.key), None)
+            else:
+                newest[hash(write.key)] = hash_key(write.key, write.value, write.version, write.revision)
+            if write.revision > compacted:
+                history += hash((position, row))
+    return ContentHash(sum(newest.values()), history)

@@ -31,6 +31,8 @@ _ELECTION = "(elected leader [0-9a-f]+|changed leader from [0-9a-f]+ to [0-9a-f]
 _SLOW_FLUSH = "slow fdatasync|sync duration of"
 _FATAL = '"level":"(fatal|panic)"| C [|] |panic: |fatal error: | level=fatal |FATAL] |(^| )F[0-9]+ [0-9]+:'
 _NO_MEMBER = "the member has been permanently removed from the cluster"
+INCONSISTENT = "found data inconsistency with peers"
+"""Part of the error with which a starting member exits if a peer's hash differs, whichever of the two is right."""
 EVENTS = f"{_START}|{_SERVES}|{_SIGNAL}|{_ELECTION}|{_SLOW_FLUSH}|{_FATAL}|{_NO_MEMBER}|{REMOVED}|{RUN_ENDED}"
 WARNINGS = '"level":"(warn|error)"| [WE] [|] |rejected connection.*tls: '
 """Extended regular expressions for the lines that `parse_log_symptoms` needs, in JSON logs and in capnslog (before 3.5)."""
@@ -88,11 +90,13 @@ class Symptoms:
     warnings: tuple[str, ...] = ()
     rejections: tuple[Rejection, ...] = field(default=(), kw_only=True)
     removed: bool = field(default=False, kw_only=True)  # it was told that it is no member, and has not served since
+    inconsistent: bool = field(default=False, kw_only=True)  # it has exited with `INCONSISTENT`, and not served since
 
 
 def parse_log_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = True) -> Symptoms:
     """Read a log at the host's time `now`. `utc_offset` is the host's time zone, in seconds."""
     aged_records = list(heapq.merge(*_parse_records_with_ages(log, now, utc_offset), key=lambda each: -each[0]))
+    records = [record for __, record in aged_records]
     recent = [record.text for age, record in aged_records if age < WINDOW]
     stalls = []
     for line in recent:
@@ -113,17 +117,18 @@ def parse_log_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bo
         elected_ago=round(min(elections, default=0)),
         is_slow=any(_SLOW_REQUEST.search(line) for line in recent),
         rejections=_find_rejected_connections(aged_records),
-        warnings=_last_distinct_warnings([record for __, record in aged_records]),
-        removed=_log_shows_member_removal([record for __, record in aged_records]),
+        warnings=_last_distinct_warnings(records),
+        removed=_is_logged_since_serving(records, _NO_MEMBER),
+        inconsistent=_is_logged_since_serving(records, INCONSISTENT),
     )
 
 
-def _log_shows_member_removal(records: Sequence[LogRecord]) -> bool:
-    """Return whether a peer has told the member that it was removed, at any time. If it served later, it has other data."""
+def _is_logged_since_serving(records: Sequence[LogRecord], text: str) -> bool:
+    """Return whether the member has logged a text, at any time. If it served later, that is over."""
     for record in reversed(records):
         if _SERVES in record.text:
             return False
-        if _NO_MEMBER in record.text:
+        if text in record.text:
             return True
     return False
 

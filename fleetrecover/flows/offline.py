@@ -19,6 +19,7 @@ from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.cluster.versions import oldest_running_version
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.contents import apply_content_comparisons
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
 from fleetrecover.endings.conclusion import Conclusion, conclude_from_diagnosis
 from fleetrecover.errors import FleetRecoverError, InputError, Refused
@@ -29,7 +30,7 @@ from fleetrecover.flows.recovery.observe import (
     reconcile_with_earlier_runs,
     survey_until_settled,
 )
-from fleetrecover.flows.salvage import check_data_files_for_damage
+from fleetrecover.flows.salvage import check_data_files_for_damage, compare_contents_if_in_doubt
 from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.plan import Plan, RevisionAction
@@ -72,7 +73,9 @@ class SavedSurvey:
 def collect_survey_to_save(fleet: Fleet, transport: Transport) -> SavedSurvey:
     """Collect everything that a diagnosis of this survey may need."""
     survey = survey_until_settled(fleet, transport)
-    survey = check_data_files_for_damage(survey, transport, merge_dead_hosts(RecoverOptions(), survey), ReadCache())
+    cache = ReadCache()
+    survey = check_data_files_for_damage(survey, transport, merge_dead_hosts(RecoverOptions(), survey), cache)
+    survey = compare_contents_if_in_doubt(survey, transport, cache)
     hashes = collect_member_hashes(survey, transport)
     try:
         found = list_latest_snapshots(fleet, transport, survey)
@@ -86,7 +89,7 @@ def diagnose_saved_survey(saved: SavedSurvey, options: RecoverOptions) -> tuple[
     survey = saved.survey
     if can_compare_contents(survey):
         survey = apply_hash_comparison(survey, saved.hashes, options.survivor)
-    survey, options = reconcile_with_earlier_runs(survey, options)
+    survey, options = reconcile_with_earlier_runs(apply_content_comparisons(survey, options.survivor), options)
     return survey, options, diagnose(survey, options)
 
 

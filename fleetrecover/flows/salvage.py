@@ -23,19 +23,21 @@ from fleetrecover.apply.driver import Driver, mask_secrets_in_output
 from fleetrecover.apply.placement import place_snapshot
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import is_leader_on_restarted_wal
-from fleetrecover.cluster.options import AUTO, RecoverOptions
+from fleetrecover.cluster.options import AUTO, RecoverOptions, Remedy
 from fleetrecover.cluster.replica import DbFault, Replica, uninstalled_snapshot_index
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.cluster.symptoms import has_failed_corruption_check
 from fleetrecover.commands import probes, salvage as commands, seed, snapshots
 from fleetrecover.commands.probes import read_file_part
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.contents import apply_content_comparisons, find_members_to_compare
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, commits, integrity, snapshot
 from fleetrecover.etcd.outline import Outline
 from fleetrecover.etcd.output import STACK_LINES, find_fatal_error
-from fleetrecover.etcd.pages import read_meta, read_valid_meta_pages
+from fleetrecover.etcd.pages import ReadPages, read_meta, read_valid_meta_pages
 from fleetrecover.etcd.pair import Base, BaseKind
 from fleetrecover.etcd.requests import LostKey
 from fleetrecover.etcd.salvage import (
@@ -71,6 +73,7 @@ from fleetrecover.snapshots.transfer import (
 from fleetrecover.steps import AssemblePair
 from fleetrecover.steps.snapshots import SnapshotPlacement, SnapshotSource
 from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.comparison import compare_contents
 from fleetrecover.survey.reader import METAS, NodeReader, make_remote_page_reader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.survey.verify import collect_member_hashes
@@ -87,11 +90,54 @@ _ATTEMPTS = 3
 def check_files_and_compare_hashes(
     survey: Survey, transport: Transport, options: RecoverOptions, cache: ReadCache
 ) -> Survey:
-    """Return the survey with its files checked, and with the serving members marked whose content differs."""
+    """Return the survey with its files checked, and with the members marked whose content differs."""
     survey = check_data_files_for_damage(survey, transport, options, cache)
-    if not can_compare_contents(survey):
+    if not options.undoes:  # an undo gives each member its own data back, and replaces none
+        survey = compare_contents_if_in_doubt(survey, transport, cache)
+    if can_compare_contents(survey):
+        survey = apply_hash_comparison(survey, collect_member_hashes(survey, transport), options.survivor)
+    return _carry_outliers_into_repair(apply_content_comparisons(survey, options.survivor), cache)
+
+
+def compare_contents_if_in_doubt(survey: Survey, transport: Transport, cache: ReadCache) -> Survey:
+    """Add the comparisons of the members' contents, if one has failed etcd's initial corruption check."""
+    has_failed = any(map(has_failed_corruption_check, survey.nodes))
+    cache.hints.are_contents_in_doubt |= has_failed  # the fence hides a member's log from the next survey
+    is_due = has_failed if survey.healthy_nodes else cache.hints.are_contents_in_doubt
+    run = find_open_run(survey)
+    is_survivor_fixed = run is not None and run.has_moved_data and run.kind != Remedy.REPAIR
+    stopped = find_members_to_compare(survey) if is_due else []
+    if not stopped or (is_survivor_fixed and not survey.healthy_nodes):
         return survey
-    return apply_hash_comparison(survey, collect_member_hashes(survey, transport), options.survivor)
+    key = (*map(_database_cache_key, stopped), *(status.member_id for status in survey.healthy_statuses))
+    if key not in cache.compared:
+        with _open_member_file_cache(transport) as files_of:
+            cache.compared[key] = compare_contents(
+                survey, transport, stopped, lambda node: _download_own_database(files_of(node))
+            )
+    return replace(survey, comparisons=cache.compared[key])
+
+
+def _download_own_database(files: _MemberFiles) -> ReadPages:
+    database = files.download_database(BaseKind.OWN)
+    if database is None:
+        raise RemoteError(files.node.name, _("no database there"))
+    return database.read
+
+
+def _carry_outliers_into_repair(survey: Survey, cache: ReadCache) -> Survey:
+    """Remember the outliers of an outage, and mark them again once the others serve. Their own logs show no failed check."""
+    if not survey.healthy_nodes:
+        cache.outliers = {
+            _database_cache_key(node): node.check for node in survey.nodes if node.check and node.is_outlier
+        }
+        return survey
+
+    def mark_if_outlier(node: NodeFacts) -> NodeFacts:
+        check = cache.outliers.get(_database_cache_key(node))
+        return node if check is None or node.is_healthy else replace(node, check=check)
+
+    return replace(survey, nodes=tuple(map(mark_if_outlier, survey.nodes))) if cache.outliers else survey
 
 
 def check_data_files_for_damage(

@@ -40,10 +40,10 @@ def refuse_grown_loss(shown: DataLoss, fresh: DataLoss) -> None:
 
 def find_outvoted_nodes(survey: Survey) -> list[NodeFacts]:
     """Return the members that are replaced for differing from a quorum, unless they have the same keys and values."""
+    outvoted = [node for node in survey.nodes if node.is_outlier]
     if not survey.same_content:
-        return []
+        return outvoted
     compared = survey.hashes.keys if survey.hashes is not None else {}
-    outvoted = []
     for node in survey.healthy_nodes:
         keys = compared.get(node.name)
         if node.damage and (keys is None or keys.differing):

@@ -50,8 +50,9 @@ def _describe_loss_of_remedy(survey: Survey, diagnosis: Diagnosis, loss: DataLos
     rests = choice is not None and is_rebuilt_from_survivor(diagnosis)
     window = find_loss_window(choice if rests else None, survey, diagnosis.members)
     possible = _("possible (best available, not proven complete)")
-    if choice is None or not rests:  # the run that rebuilt the cluster may still be open
-        outliers = _describe_diverged_members(survey)
+    outliers = _describe_diverged_members(survey)
+    # Without a choice, the run that rebuilt the cluster may still be open.
+    if choice is None or not rests or (outliers and window is None):
         if window is not None:
             return [possible, window.text, *outliers]
         if not loss.is_none:
@@ -98,7 +99,9 @@ def _describe_diverged_members(survey: Survey) -> list[str]:
     lines = []
     for node in find_outvoted_nodes(survey):
         keys = compared.get(node.name)
-        if keys is None:
+        if node.is_outlier:
+            lines.append(_("{node}'s {damage}.", node=node.name, damage=node.damage))
+        elif keys is None:
             lines.append(_("The keys of {node} were not compared.", node=node.name))
         else:
             lines.append(

@@ -15,7 +15,7 @@ from fleetrecover.commands.base import Probe
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.salvage import Salvaged
 from fleetrecover.etcd.wal import Bookmark
-from fleetrecover.facts import Definition, NodeFacts, Sighting, Survey
+from fleetrecover.facts import ContentComparison, DataCheck, Definition, NodeFacts, Sighting, Survey
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import Policy
 from fleetrecover.survey.prefetch import Prefetcher
@@ -41,6 +41,7 @@ class HostHints:
     definitions: Mapping[str, Definition] = field(default_factory=dict)  # the stored ones that name those directories
     awaited: dict[str, Policy] = field(default_factory=dict)  # hosts that a survey waits for if they are lost
     responded: set[str] = field(default_factory=set)  # hosts whose etcd has responded so far
+    are_contents_in_doubt: bool = False  # a member has failed etcd's initial corruption check
 
 
 @dataclass(kw_only=True)
@@ -58,6 +59,8 @@ class ReadCache:
     hints: HostHints = field(default_factory=HostHints)
 
     checked: dict[Hashable, str] = field(default_factory=dict)  # results of full database checks
+    compared: dict[Hashable, tuple[ContentComparison, ...]] = field(default_factory=dict)  # by the databases' facts
+    outliers: dict[Hashable, DataCheck] = field(default_factory=dict)  # by database, as judged without a quorum
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict)  # database with WAL
     peeked: dict[Hashable, DbFacts | None] = field(default_factory=dict)  # of snapshots that were not verified
     heads: dict[Hashable, bytes] = field(default_factory=dict)  # the first bytes of files in a snapshot directory

@@ -32,6 +32,9 @@ from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_sur
 from fleetrecover.survivor.loss import possible_loss_sentences
 from fleetrecover.util.text import parse_version_numbers
 
+OTHER_CONTENT = "other-content"
+"""The code for a member that is not shown to have the content that is kept."""
+
 
 def choose_survivor_and_assess_loss(
     survey: Survey,
@@ -46,6 +49,10 @@ def choose_survivor_and_assess_loss(
     choice = replace(choice, aside=(*choice.aside, *out))
     if isinstance(choice, NoChoice):
         return choice
+    outliers = [node.name for node in survey.nodes if node.is_outlier]
+    if outliers and len(survey.same_content) < quorum(len(voting_members(members))):
+        loses = _("the data of {hosts}", hosts=", ".join(outliers))
+        choice = replace(choice, proof=ProofKind.BEST, overridden=True, loses=loses, forked=True)
     choice = replace(choice, may_miss=possible_loss_sentences(choice, survey, members))
     node = survey.node(choice.survivor)
     doubt = node.database_doubt
@@ -190,6 +197,11 @@ def build_survivor_candidates(survey: Survey, options: RecoverOptions) -> tuple[
         if replica.db_fault is not None or _is_unknown_to_own_database(survey, node):
             note = describe_database_fault(node) if replica.db_fault else Message(_UNKNOWN_MEMBER, node=node.name)
             found.append(Candidate(node.name, node.log, honest=False, note=note, usable=False, code="no-database"))
+            continue
+        # Its log may be the longest, but a reseed spreads its database. test_an_outlier_with_the_longest_log_is_not_chosen
+        if survey.same_content and not survey.healthy_nodes and node.name not in survey.same_content:
+            note = _("{node} is not shown to have the content that is kept", node=node.name)
+            found.append(Candidate(node.name, node.log, honest=False, note=note, usable=False, code=OTHER_CONTENT))
             continue
         lost = replica.has_lost_wal_entries
         no_fsync = container is not None and container.config is not None and container.config.unsafe_no_fsync

@@ -70,7 +70,7 @@ def damage_finding(survey: Survey, node: NodeFacts) -> Finding:
 
 def _damaged_member_advice(survey: Survey, node: NodeFacts) -> str:
     assert node.check is not None
-    if survey.healthy_nodes:
+    if survey.healthy_nodes or node.is_outlier:
         return render_advice("`{recover}` replaces this member", recover=recover_command_for_content(survey))
     if node.pair is not None:
         return render_advice("its data can be rebuilt from {base} and its WAL", base=node.pair.base.label)

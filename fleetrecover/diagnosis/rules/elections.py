@@ -12,6 +12,7 @@ from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
 from fleetrecover.cluster.obstacles import is_error_cause_fixed, unresolved_exit_error
 from fleetrecover.cluster.placement import can_elect_leader, closed_ports_between, find_closed_peer_port
+from fleetrecover.cluster.symptoms import has_failed_corruption_check
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA
 from fleetrecover.diagnosis.rules.reachability import lost_peer_address_finding
@@ -41,6 +42,8 @@ def failed_start_finding(survey: Survey, node: NodeFacts) -> Finding | None:
         return NOT_LAUNCHED.build_finding(
             node.name, launcher=runtime_of(survey.fleet, node.host).name, error=own.error[:400]
         )
+    if node.name in survey.same_content and has_failed_corruption_check(node):
+        return None  # the plan first stops the member that it differs from
     error = unresolved_exit_error(node)
     if own is not None and own.server is not None and "failed to get CA certs" in error:
         return _AWAITS_SERVER.build_finding(node.name, unit=own.name, error=error, config=own.server.config)

@@ -1,0 +1,146 @@
+"""Whose content is kept after a member has failed etcd's initial corruption check.
+
+A starting member exits if a running peer's hash differs, whichever of the two is right. The members that are down may
+therefore be the sound majority. Their logs cannot tell: equal logs do not prove equal content.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Set
+from dataclasses import replace
+
+from fleetrecover.cluster.members import quorum, voting_members
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import Replica
+from fleetrecover.cluster.symptoms import has_failed_corruption_check
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.rules.damage import CONTENTS_DIFFER
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
+from fleetrecover.facts import ContentComparison, DataCheck, NodeFacts, Survey
+from fleetrecover.language import N_, _, join_text
+from fleetrecover.survivor.evidence import OTHER_CONTENT, best_known_members, build_survivor_candidates
+
+NOT_THE_KEPT_CONTENT = FindingType(OTHER_CONTENT, Severity.INFO, "{problem}")
+
+_NO_QUORUM_AGREES = CONTENTS_DIFFER.with_wording(
+    N_("etcd has found a data inconsistency, and no quorum is shown to have the same content: {results}")
+)
+
+_FAULTY_MEMBER_SERVES = CONTENTS_DIFFER.with_wording(
+    N_("the serving members' contents differ, so etcd exits on {stopped}: {results}"),
+    N_("{kept} are a quorum with the same content. To keep it, run `{choose}`. The others are backed up and replaced"),
+)
+
+
+def find_members_to_compare(survey: Survey) -> list[NodeFacts]:
+    """Return the members whose database file is compared. Beside a quorum, those are only the ones that failed the check."""
+    readable = [
+        node
+        for node in survey.nodes
+        if node.is_accessible and node.log_path and node.db is not None and not node.damage and node.pair is None
+    ]
+    if survey.healthy_nodes:
+        # One that responds or writes has passed the check since.
+        at_rest = [node for node in readable if node.status is None and node.db is not None and node.db.stable]
+        return [node for node in at_rest if has_failed_corruption_check(node)]
+    # An empty database equals every other one at its revision.
+    return [node for node in readable if not Replica.from_node(node).is_empty]
+
+
+def apply_content_comparisons(survey: Survey, survivor: str | None) -> Survey:
+    """Mark the members to replace: those not shown to have the content of an agreeing quorum, or else of `survivor`."""
+    if survey.comparisons is None:
+        return survey
+    if survey.healthy_nodes:
+        return _mark_outliers_beside_quorum(survey)
+    kept = _find_agreeing_quorum(survey)
+    chosen = survey.accessible_node(survivor or "")
+    if chosen is not None and chosen.log is not None and chosen.name not in kept:
+        kept = _hosts_equal_to(survey, chosen.name)
+    if not kept:
+        return survey
+    outliers = [node.name for node in find_members_to_compare(survey) if node.name not in kept]
+    return replace(_mark_outliers(survey, outliers, kept), same_content=kept)
+
+
+def _mark_outliers_beside_quorum(survey: Survey) -> Survey:
+    """Mark each member that would fail the check again, because it differs from a member that serves."""
+    if _is_serving_content_undecided(survey):
+        return survey
+    serving = {node.name for node in survey.healthy_nodes}
+    stopped = (node.name for node in find_members_to_compare(survey))
+    return _mark_outliers(survey, [name for name in stopped if not serving <= _hosts_equal_to(survey, name)], serving)
+
+
+def _is_serving_content_undecided(survey: Survey) -> bool:
+    return survey.hashes is not None and survey.hashes.are_equal is False and not survey.same_content
+
+
+def _mark_outliers(survey: Survey, outliers: Collection[str], kept: Collection[str]) -> Survey:
+    def mark_if_outlier(node: NodeFacts) -> NodeFacts:
+        if node.name not in outliers:
+            return node
+        differing = [host for host in sorted(kept) if _do_contents_differ(survey, {node.name, host})]
+        if differing:
+            damage = _("content differs from that of {hosts}", hosts=", ".join(differing))
+        else:
+            damage = _("content cannot be compared with that of {chosen}", chosen=", ".join(sorted(kept)))
+        return replace(node, check=DataCheck(damage, is_outlier=True))
+
+    return replace(survey, nodes=tuple(map(mark_if_outlier, survey.nodes)))
+
+
+def _hosts_equal_to(survey: Survey, host: str) -> frozenset[str]:
+    """Return the host, and those that were shown to have its content."""
+    pairs = (each.hosts for each in survey.comparisons or () if each.is_equal and host in each.hosts)
+    return frozenset({host}).union(*pairs)
+
+
+def _do_contents_differ(survey: Survey, hosts: Set[str]) -> bool:
+    """Return whether two of the hosts were shown to differ."""
+    return any(not each.is_equal and set(each.hosts) <= hosts for each in survey.comparisons or ())
+
+
+def _is_quorum(survey: Survey, hosts: Collection[str]) -> bool:
+    voters = voting_members(best_known_members(survey, build_survivor_candidates(survey, RecoverOptions())))
+    return sum(voter.host in hosts for voter in voters) >= quorum(len(voters))
+
+
+def _find_agreeing_quorum(survey: Survey) -> frozenset[str]:
+    """Return the hosts whose content a quorum of the voters has; none if there is no such content, or more than one."""
+    compared = (node.name for node in find_members_to_compare(survey))
+    confirmed = frozenset(name for name in compared if _is_quorum(survey, _hosts_equal_to(survey, name)))
+    # A member that lags agrees with two that differ only after its revision. test_a_lagging_member_decides_nothing
+    if _do_contents_differ(survey, confirmed) or not _is_quorum(survey, confirmed):
+        return frozenset()
+    return confirmed
+
+
+def no_agreed_content_finding(survey: Survey) -> Finding | None:
+    """Return the finding that asks for `--survivor`, if the comparisons leave open whose content is right."""
+    if survey.comparisons is None or survey.same_content:
+        return None
+    results = join_text("; ", map(_describe_comparison, survey.comparisons)) or _("no two members could be compared")
+    if survey.healthy_nodes:
+        if not _is_serving_content_undecided(survey):
+            return None
+        for stopped in find_members_to_compare(survey):
+            kept = _hosts_equal_to(survey, stopped.name)
+            serving = [node.name for node in survey.healthy_nodes if node.name in kept]
+            # The other member has taken writes since, so only the operator may give it up.
+            if 0 < len(serving) < len(survey.healthy_nodes) and _is_quorum(survey, kept):
+                return _FAULTY_MEMBER_SERVES.build_finding(
+                    None,
+                    stopped=stopped.name,
+                    results=results,
+                    kept=", ".join(sorted(kept)),
+                    choose=recover_command_with_survivor(serving[0]),
+                )
+    return _NO_QUORUM_AGREES.build_finding(None, results=results, choose=recover_command_with_survivor("NAME"))
+
+
+def _describe_comparison(comparison: ContentComparison) -> str:
+    one, other = comparison.hosts
+    if comparison.is_equal:
+        return _("{one} and {other} agree at revision {revision}", one=one, other=other, revision=comparison.revision)
+    return _("{one} and {other} differ at revision {revision}", one=one, other=other, revision=comparison.revision)
