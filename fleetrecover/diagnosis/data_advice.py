@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from shlex import quote
 
 from fleetrecover.cluster.histories import (
@@ -287,6 +287,11 @@ def format_stop_and_move_command(survey: Survey, node: NodeFacts, suffix: str) -
 
 SNAPSHOT_NAME = "everything"
 """The suggested name of the snapshot."""
+
+
+def would_new_member_replay_wal(nodes: Iterable[NodeFacts]) -> bool:
+    """Return whether one of these members has no Raft snapshot yet. As the leader, it sends its WAL and not its database."""
+    return any(node.log is not None and not node.log.snapshot.index for node in nodes)
 
 
 def save_and_restore_advice(*, serves: bool, source: str = "") -> str:

@@ -23,7 +23,7 @@ from fleetrecover.diagnosis.data_advice import conflict_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of, sort_by_severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, build_blocked_diagnosis
 from fleetrecover.diagnosis.rules.callers import outside_callers_finding
-from fleetrecover.diagnosis.rules.contents import no_agreed_content_finding
+from fleetrecover.diagnosis.rules.contents import no_agreed_content_finding, survivor_without_raft_snapshot_finding
 from fleetrecover.diagnosis.rules.damage import undecided_content_finding
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, wiped_cluster_finding, with_conflict_sides
 from fleetrecover.diagnosis.rules.members import (
@@ -89,6 +89,8 @@ def diagnose_with_quorum(
         return build_blocked_diagnosis(NO_MEMBER_LIST.build_finding(None), known, None, found, run)
     # Only the operator can tell whose content is right, and a new member would get that of whichever member leads.
     undecided = no_agreed_content_finding(survey) or undecided_content_finding(survey)
+    if undecided is None and run is None:  # a run that has begun to remove members has to go on
+        undecided = survivor_without_raft_snapshot_finding(survey, options.survivor)
     if undecided is not None:
         return replace(build_blocked_diagnosis(undecided, known, None, found, run), verdict=Verdict.DEGRADED)
     return _diagnose_and_choose_remedy(survey, options, known, degrading, found, run)

@@ -28,7 +28,7 @@ from fleetrecover.cluster.runs import find_open_run, is_left_by_idle_restore
 from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.commands.node_programs import filter_required_programs
 from fleetrecover.diagnosis.advice import alarm_advice, describe_missing_permission, format_ssh_line, format_ssh_lines
-from fleetrecover.diagnosis.data_advice import save_and_restore_advice
+from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.reachability import unreachable_member_finding
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, render_advice
@@ -375,9 +375,12 @@ def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
         # A member that has the revision is named only if all that have it agree.
         having = {found: name for name, found in reversed(list(hashes.found.items())) if found is not None}
         source = next(iter(having.values())) if hashes.behind and len(having) == 1 else "NAME"
+        restore = save_and_restore_advice(serves=True, source=source)
+        if would_new_member_replay_wal(survey.healthy_nodes):
+            return restore
         return render_advice(
             "{restore}. To keep another member's content instead: `{choose}`",
-            restore=save_and_restore_advice(serves=True, source=source),
+            restore=restore,
             choose=recover_command_with_survivor("NAME"),
         )
     # `recover --survivor` would not do for the odd member: a new member may get the WAL, which lacks those writes.

@@ -8,6 +8,7 @@ from fleetrecover.lab.client import encode_base64
 from tests.e2e.advice import finding, quoted
 from tests.e2e.outages import assert_whole, miss_a_write, request
 from tests.e2e.snapshots import saved
+from tests.terminal import commands_in
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -45,6 +46,22 @@ def test_a_member_with_its_own_update_stays_until_the_operator_chooses(fleet, ke
         assert tool.run(*save).code == 0
         assert "Removed: 1 key" in words(tool.run(*restore, "--yes", lab.name))
         assert_whole(lab, tool, {"/own": "through etcd3"})
+
+
+def test_a_survivor_whose_database_no_new_member_would_get_is_refused(fleet):
+    """Without a Raft snapshot, a new member replays the WAL, and gets the majority's content again."""
+    lab, tool = fleet(3, "3.5.16")
+    miss_a_write(lab, "etcd3")
+    lab.client().put("/own", "first")
+    update_through(lab, "etcd3", "/own")
+    request(lab, "etcd3", "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1})
+    refused = tool.run("recover", "--survivor", "etcd3", "--yes", lab.name)
+    assert refused.code == 20 and "nothing was changed" in words(refused), words(refused)
+    save, restore = (shlex.split(line)[1:] for line in commands_in(refused.err))
+    assert tool.run(*save).code == 0
+    [disarm] = commands_in(tool.run(*restore, "--yes", lab.name).err)  # the snapshot has the alarm too
+    assert tool.run(*shlex.split(disarm)[1:], "--yes", lab.name).code == 0
+    assert_whole(lab, tool, {"/own": "through etcd3"})
 
 
 def test_a_stopped_member_that_only_lacks_a_write_is_replaced_after_a_second_prompt(fleet):

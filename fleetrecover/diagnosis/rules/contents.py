@@ -13,6 +13,7 @@ from fleetrecover.cluster.members import quorum, voting_members
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.symptoms import has_failed_corruption_check
+from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.damage import CONTENTS_DIFFER
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
@@ -144,3 +145,24 @@ def _describe_comparison(comparison: ContentComparison) -> str:
     if comparison.is_equal:
         return _("{one} and {other} agree at revision {revision}", one=one, other=other, revision=comparison.revision)
     return _("{one} and {other} differ at revision {revision}", one=one, other=other, revision=comparison.revision)
+
+
+_DATABASE_WOULD_NOT_SPREAD = CONTENTS_DIFFER.with_wording(
+    N_(
+        "--survivor cannot give {node}'s content to the other members. etcd has not written a Raft snapshot yet, so a new "
+        "member would replay the WAL and could differ again"
+    )
+)
+
+
+def survivor_without_raft_snapshot_finding(survey: Survey, survivor: str | None) -> Finding | None:
+    """Return the refusal of a repair that is to spread a serving member's content, which no quorum has."""
+    if survivor is None or survivor not in survey.same_content or not any(node.damage for node in survey.healthy_nodes):
+        return None
+    if _is_quorum(survey, survey.same_content | _hosts_equal_to(survey, survivor)):
+        return None
+    if not would_new_member_replay_wal(map(survey.node, survey.same_content)):
+        return None
+    return _DATABASE_WOULD_NOT_SPREAD.build_finding(
+        survivor, advice=save_and_restore_advice(serves=True, source=survivor)
+    )
