@@ -16,7 +16,7 @@ from fleetrecover.language import _, format_text, join_text, pluralize
 
 if TYPE_CHECKING:
     from fleetrecover.facts import NodeFacts, Problem, Server, Survey
-    from fleetrecover.inventory.draft import Draft
+    from fleetrecover.inventory.draft import Draft, HostRow
     from fleetrecover.model import Fleet, Transport
     from fleetrecover.snapshots.catalogue import SnapshotCopy
     from fleetrecover.survey.cache import ReadCache
@@ -185,8 +185,12 @@ def _search_host_for_etcd(fleet: Fleet, instance: str | None, cache: ReadCache |
     asked = [fleet.hosts[0].name]
     with connect_to_hosts(fleet, asked) as transport:
         first = take_survey(fleet, transport, cache=cache)
-        if fleet.ssh.sudo or not _lacks_permissions(first.nodes[0]):
+        node, search = first.nodes[0], None
+        if node.unidentified:  # its data is read only once the search has found its name
             search = find_etcd(fleet, transport, first=first, instance=instance)
+            node = search.survey.nodes[0]
+        if fleet.ssh.sudo or not _lacks_permissions(node):
+            search = search or find_etcd(fleet, transport, first=first, instance=instance)
             return _HostSearch(search, _find_latest_snapshot(search.survey, transport))
     with_sudo = _search_host_for_etcd(replace(fleet, ssh=replace(fleet.ssh, sudo=True)), instance, cache)
     refusal = with_sudo.search.survey.nodes[0].problem
@@ -362,7 +366,21 @@ def _with_discovered_settings(draft: Draft, search: SearchResult, source: Cluste
     if own is not None and fleet.etcd.runtime == "systemd" and own.name != "etcd":
         etcd["unit"] = own.name
     draft = replace(draft, etcd=etcd)
+    if own is not None and own.name == default.container:
+        draft = _with_default_name_in_host_tables(draft, fleet, own.name)
     return draft if own is None or own.server is None else _adapt_draft_to_k3s_rke2(draft, own.server)
+
+
+def _with_default_name_in_host_tables(draft: Draft, fleet: Fleet, name: str) -> Draft:
+    """Write the name although it is the default. Without it, an `etcd2` of another cluster could later be taken for ours."""
+    from fleetrecover.runtime import uses_container_cli, uses_systemd_unit
+
+    def with_name(row: HostRow) -> HostRow:
+        if uses_systemd_unit(fleet, fleet.hosts[0]):
+            return replace(row, unit=name)
+        return replace(row, container=row.container or name) if uses_container_cli(fleet, fleet.hosts[0]) else row
+
+    return replace(draft, rows=tuple(map(with_name, draft.rows)), candidates=tuple(map(with_name, draft.candidates)))
 
 
 def _adapt_draft_to_k3s_rke2(draft: Draft, server: Server) -> Draft:

@@ -29,6 +29,7 @@ class HostRow:
     gateway: str | None = None
     gateway_key: str | None = None
     container: str | None = None
+    unit: str | None = None
     runtime: str | None = None
 
 

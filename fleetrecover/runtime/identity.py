@@ -34,6 +34,7 @@ class ClusterIdentity:
     local: tuple[Container, ...] = ()  # the instances that the inventory names on this host
     remote: tuple[Container, ...] = ()  # the instances that it names on the other hosts
     is_pinned: bool = False  # the host's own table in the inventory names its instance
+    unconfirmed: tuple[Container, ...] = ()  # the only etcd cluster on the hosts, if nothing shows that it is meant
     runs: frozenset[str] = frozenset()  # the runs that are recorded beside the data on this host
     cluster_ids: frozenset[int] = frozenset()
     member_ids: frozenset[int] = frozenset()
@@ -85,7 +86,7 @@ def _instance_belongs(instance: Container, cluster: ClusterIdentity) -> Belongs:
         return Belongs.NO
     if any(_is_peer_of(instance, member) for member in cluster.remote):
         return Belongs.YES
-    return Belongs.UNKNOWN if _may_be_member(instance, cluster) else Belongs.NO
+    return Belongs.UNKNOWN if instance in cluster.unconfirmed or _may_be_member(instance, cluster) else Belongs.NO
 
 
 def _process_belongs(process: RunningProcess, cluster: ClusterIdentity) -> Belongs:

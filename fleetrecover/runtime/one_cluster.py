@@ -22,6 +22,7 @@ from fleetrecover.runtime.rancher_container import is_rancher
 DEFAULT_NAME = "etcd"
 """The name of the container or unit if the inventory sets none."""
 
+_POD_LABEL = "io.kubernetes.pod.name"
 _MANUAL_RENAME_SUFFIX = re.compile(
     r"[-_.](old|older|bak|backup|orig|original|broken|save|saved|prev|previous|bad)([-_.]?\d*)", re.I
 )
@@ -78,13 +79,21 @@ def identify_cluster(
     member's data in the default directory.
     """
     members = {host: _select_by_name(instances, wanted[host]) for host, instances in found.items()}
+    unconfirmed: Mapping[str, tuple[Container, ...]] = {}
     if not any(members.values()):
-        members = _infer_members(found, wanted, hosts_with_own_name, has_default_data=has_default_data)
+        only_cluster = _infer_members(found, wanted, hosts_with_own_name, has_default_data=has_default_data)
+        # Once our own instances are removed, an application's cluster is the only one too.
+        # test_the_only_cluster_is_not_meant_under_a_name_and_a_directory_of_its_own
+        if any(_is_set_up_as_expected(one, wanted[host]) for host in found for one in only_cluster[host]):
+            members = only_cluster
+        else:
+            unconfirmed = only_cluster
     return {
         host: ClusterIdentity(
             local=members[host],
             remote=tuple(one for other in found if other != host for one in members[other]),
             is_pinned=host in hosts_with_own_name,
+            unconfirmed=unconfirmed.get(host, ()),
         )
         for host in found
     }
@@ -113,6 +122,12 @@ def _select_by_name(found: Sequence[Container], wanted: str) -> tuple[Container,
     return tuple(one for one in found if wanted in (one.name, one.name_before_backup))
 
 
+def _is_set_up_as_expected(instance: Container, wanted: str) -> bool:
+    """Return whether an instance has a variant of the inventory's name or the default data directory, or is a control plane's."""
+    is_control_plane = instance.server is not None or is_rancher(instance.spec) or _POD_LABEL in instance.labels
+    return is_name_variant_of(instance.original_name, wanted) or instance.data_path == DEFAULT_DATA or is_control_plane
+
+
 def _infer_members(
     found: Mapping[str, tuple[Container, ...]],
     wanted: Mapping[str, str],
@@ -120,9 +135,9 @@ def _infer_members(
     *,
     has_default_data: bool,
 ) -> dict[str, tuple[Container, ...]]:
-    """Return the instances that the inventory means, although no host has one of that name; none if that is in doubt.
+    """Return the only cluster that the inventory can mean, although no host has an instance of that name; none if in doubt.
 
-    An inventory that sets no name means the only cluster on its hosts, such as Kubespray's etcd1, etcd2 and etcd3.
+    An inventory that sets no name can mean Kubespray's etcd1, etcd2 and etcd3, for example.
     """
     has_peers = any(routable_peer_urls(one) for instances in found.values() for one in instances)
 
@@ -133,7 +148,7 @@ def _infer_members(
             # A digit can be all that tells two clusters apart. test_a_configured_name_does_not_match_other_digits
             return is_same_or_renamed(one.original_name, wanted[host])
         if host in hosts_with_own_name:
-            return one.data_path == DEFAULT_DATA
+            return one.data_path == DEFAULT_DATA or is_same_or_renamed(one.original_name, DEFAULT_NAME)
         if is_rancher(one.spec):
             return len(found) == 1  # it never has peers
         return not has_peers or bool(routable_peer_urls(one)) or not has_known_settings(one)

@@ -38,7 +38,8 @@ def read_cluster_identities(
         or one.data_path == DEFAULT_DATA
         for host, one in members
     )
-    if is_settled or not members:
+    has_candidates = bool(members) or any(identity.unconfirmed for identity in identities.values())
+    if is_settled or not has_candidates:
         return identities
     answers = probe_hosts(
         [node.host for node in nodes], lambda host: readers[host.name].read(probe_default_member_data())

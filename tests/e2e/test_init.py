@@ -57,6 +57,7 @@ def test_init_works_from_a_node_with_or_without_quorum(fleet: Fleet, tmp_path: P
     assert [line for line in made.read_text().splitlines() if line.startswith("address")] == [
         f'address = "{address}"' for address in addresses
     ]
+    assert [table["container"] for table in tomllib.loads(made.read_text())["hosts"]] == ["etcd"] * 3
     survey = init(lab, tmp_path, "diagnose", "--inventory", str(made))
     assert survey.returncode == 0, survey.stderr
     lab.power_off("etcd1", "etcd3")

@@ -64,6 +64,18 @@ def test_the_only_etcd_left_is_not_taken_for_a_cluster_whose_containers_are_all_
 
 
 @pytest.mark.slow
+def test_the_only_etcd_left_is_neither_healthy_nor_saved_once_our_data_is_gone_too(fleet, tmp_path):
+    lab, tool = fleet(2)
+    with Bystander(lab, tmp_path):
+        for host in lab.hosts:
+            lab.remove_etcd(host.name)
+            lab.wipe(host.name)
+        diagnosed = tool.run("diagnose")
+        assert (diagnosed.code, 'set container = "etcd"' in " ".join(diagnosed.out.split())) == (12, True)
+        assert tool.run("snapshot", "save", "nightly").code != 0
+
+
+@pytest.mark.slow
 def test_an_inventory_whose_containers_are_all_gone_does_not_lead_to_the_default_cluster(fleet, tmp_path):
     lab, tool = fleet(2)
     tool = replace(tool, inventory=tmp_path / "hosts.toml")

@@ -65,13 +65,20 @@ def answers(found, wanted="etcd", **more):
     return {f"{host}/{one.name}": belongs_to_cluster(one, identities[host]) for host in found for one in found[host]}
 
 
-def test_without_a_name_the_inventory_means_the_only_cluster():
-    found = {"n1": (shop("s1"),), "n2": (shop("s2", 2),)}
+@pytest.mark.parametrize("names", [("etcd1", "etcd2"), ("etcd-old", "blue")])
+def test_without_a_name_the_inventory_means_the_only_cluster_under_a_variant_of_the_default(names):
+    found = {"n1": (shop(names[0]),), "n2": (shop(names[1], 2),)}
     assert set(answers(found).values()) == {Belongs.YES}
 
 
+@pytest.mark.parametrize("other", [shop(), shop("etcd-events"), etcd("loopback", "--network=host -v /srv/app:/data")])
+def test_the_only_cluster_is_not_meant_under_a_name_and_a_directory_of_its_own(other):
+    assert answers({"n1": (other,)}) == {f"n1/{other.name}": Belongs.UNKNOWN}
+    assert answers({"n1": (other,)}, other.name) == {f"n1/{other.name}": Belongs.YES}
+
+
 def test_the_only_cluster_is_in_doubt_beside_data_that_it_does_not_use():
-    found = {"n1": (shop(),), "n2": (shop(number=2),)}
+    found = {"n1": (shop("etcd1"),), "n2": (shop("etcd2", 2),)}
     assert set(answers(found, has_default_data=True).values()) == {Belongs.UNKNOWN}
     assert answers({"n1": (member("blue"),)}, has_default_data=True) == {"n1/blue": Belongs.YES}
 
@@ -89,7 +96,7 @@ def on_loopback(name, port, ports):
 
 
 def test_members_on_loopback_are_one_cluster_only_if_they_list_each_other_on_one_host():
-    first, second = on_loopback("a", 1, (1, 2)), on_loopback("b", 2, (1, 2))
+    first, second = on_loopback("etcd1", 1, (1, 2)), on_loopback("etcd2", 2, (1, 2))
     assert set(answers({"n1": (first, second)}).values()) == {Belongs.YES}
     assert set(answers({"n1": (first,), "n2": (second,)}).values()) == {Belongs.NO}
     assert set(answers({"n1": (on_loopback("a", 1, (1,)), on_loopback("b", 1, (1,)))}).values()) == {Belongs.NO}
@@ -97,6 +104,8 @@ def test_members_on_loopback_are_one_cluster_only_if_they_list_each_other_on_one
 
 def test_a_name_in_the_hosts_own_table_rules_out_an_etcd_with_other_data():
     assert answers({"n1": (shop(),)}, hosts_with_own_name=["n1"]) == {"n1/shop": Belongs.NO}
+    assert answers({"n1": (shop("etcd2"),)}, hosts_with_own_name=["n1"]) == {"n1/etcd2": Belongs.NO}
+    assert answers({"n1": (shop("etcd-old"),)}, hosts_with_own_name=["n1"]) == {"n1/etcd-old": Belongs.YES}
     assert answers({"n1": (member("blue"),)}, hosts_with_own_name=["n1"]) == {"n1/blue": Belongs.YES}
 
 

@@ -61,8 +61,8 @@ def test_another_name_beside_unused_default_data_is_unidentified_and_blocks(answ
     assert diagnose(survey, RecoverOptions()).cause.code == "which-container"
 
 
-def test_another_name_without_default_data_is_the_member():
-    assert names(surveyed(SHOP).nodes[0].containers) == ["shop"]
+def test_another_name_is_unidentified_even_if_it_is_the_only_etcd_and_data():
+    assert diagnose(surveyed(SHOP), RecoverOptions()).cause.code == "which-container"
 
 
 def test_the_data_directory_of_an_unidentified_etcd_is_not_read():
