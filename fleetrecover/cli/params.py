@@ -118,6 +118,14 @@ At = Annotated[
     ),
 ]
 Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help=_("Confirm with the cluster's name."))]
+PatroniPrimary = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--patroni-primary",
+        metavar="NAME",
+        help=_("Confirm that this member was the last primary, or that its Patroni is stopped."),
+    ),
+]
 
 
 def _require_known_method(method: str) -> None:

@@ -15,7 +15,7 @@ from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.shell import join, load_node_script, quote
-from fleetrecover.etcd.leases import LeasedKeys
+from fleetrecover.etcd.leases import LeasedKeys, PatroniPrimary
 from fleetrecover.etcd.pages import MAX_DEPTH, MAX_NODE
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -162,20 +162,24 @@ echo "@0:$metas"
     return Probe(Command("root-pages", script, timeout=limits.PEEK, most=bounds.MIB), parse)
 
 
-def list_leased_keys(path: str, page_size: int, size: int) -> Probe[LeasedKeys | None]:
+def list_leased_keys(path: str, size: int) -> Probe[LeasedKeys | None]:
     """Read the leased keys of a database of `size` bytes. None if the host has no 64-bit perl, or a page is damaged.
 
     They are listed on the host, so that the file need not be copied during an outage.
     """
-    numbers = map(str, (page_size, MAX_DEPTH, MAX_NODE))
+    numbers = map(str, (MAX_DEPTH, MAX_NODE))
     script = f"LC_ALL=C {join(['perl', '-e', load_node_script('leased-keys.pl'), '--', path, *numbers])} 2>/dev/null || true\n"
 
     def parse(result: Result) -> LeasedKeys | None:
         *rows, last = result.text.splitlines() or [""]
         if last != "end":
             return None
-        ttls = {bytes.fromhex(key): int(ttl) for key, ttl in (row.split(" ") for row in rows)}
-        return LeasedKeys(frozenset(ttls), max(ttls.values(), default=0))
+        ttls, primaries = {}, set()
+        for key, ttl, name in (row.split(" ") for row in rows):
+            ttls[bytes.fromhex(key)] = int(ttl)
+            if name:
+                primaries.add(PatroniPrimary(bytes.fromhex(key), bytes.fromhex(name)))
+        return LeasedKeys(frozenset(ttls), max(ttls.values(), default=0), primaries=frozenset(primaries))
 
     timeout = limits.disk_io_timeout(2 * size, limits.PAGES)
     return Probe(

@@ -25,7 +25,7 @@ from fleetrecover.errors import FleetRecoverError, FormatError, RemoteError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.v2_store import apply_v2_writes, parse_v2_keys_in_snap
-from fleetrecover.facts import Hashes, NodeFacts, Survey
+from fleetrecover.facts import Hashes, KeptData, NodeFacts, Survey
 from fleetrecover.flows.lost_writes import read_lost_writes_on_hosts
 from fleetrecover.kubernetes.losses import Effect, Losses, summarize_losses
 from fleetrecover.language import _, join_text, ngettext, pluralize
@@ -90,24 +90,25 @@ def compute_restore_losses(survey: Survey, transport: Transport, name: str, file
 
 def compute_undo_losses(survey: Survey, transport: Transport, run: str) -> Losses | None:
     """Compare the most recent data of the cluster with the best backup of the run. None if either does not exist."""
+    best = find_best_backup(survey, run)
+    if best is None or not (sources := _find_data_to_be_replaced(survey, transport)):
+        return None
+    node, data = best
+    label = _("the backup on {node}", node=node.name)
+    target = _MemberData(label, node, _database_path(f"{data.part}/member"), data.written or 0)
+    return _diff_keys_into_losses(survey, transport, sources, target)
+
+
+def find_best_backup(survey: Survey, run: str) -> tuple[NodeFacts, KeptData] | None:
+    """Return the original data with the highest revision among the run's backups, and its node."""
     backups = [
-        (
-            data.revision,
-            _MemberData(
-                _("the backup on {node}", node=node.name),
-                node,
-                _database_path(f"{data.part}/member"),
-                data.written or 0,
-            ),
-        )
+        (node, data)
         for node in survey.nodes
         if (run_dir := node.run_dir(run)) is not None
         for data in run_dir.kept or ()
         if is_original_data(data) and data.revision is not None
     ]
-    if not backups or not (sources := _find_data_to_be_replaced(survey, transport)):
-        return None
-    return _diff_keys_into_losses(survey, transport, sources, max(backups, key=lambda pair: pair[0])[1])
+    return max(backups, key=lambda pair: pair[1].revision or 0, default=None)
 
 
 def compute_survivor_choice_losses(

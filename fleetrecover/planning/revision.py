@@ -31,7 +31,7 @@ def decide_revision_change(ctx: PlanContext, choice: Choice | None) -> RevisionC
     if final and made:
         return RevisionChange(RevisionAction.RAISE, made)
     # Once data has been moved, the logs in place no longer show what was proven when the run began.
-    complete = recorded == 0 if recorded is not None else _is_provably_complete(choice)
+    complete = recorded == 0 if recorded is not None else is_provably_complete(choice)
     requested = bool(ctx.options.bump) and recorded is None and not final
     if complete and not requested and not ctx.options.confirmed_bump:
         return RevisionChange(RevisionAction.NONE)
@@ -106,5 +106,6 @@ def _is_reset_and_proven(run_dir: RunDir | None) -> bool:
     return run_dir is not None and run_dir.reset and run_dir.proof is not None
 
 
-def _is_provably_complete(choice: Choice | None) -> bool:
+def is_provably_complete(choice: Choice | None) -> bool:
+    """Return whether the survivor is shown to have every write, and gives up none on another disk."""
     return choice is not None and choice.proof is ProofKind.COMPLETE and not choice.loses

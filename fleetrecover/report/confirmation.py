@@ -74,6 +74,7 @@ def print_undo_summary(out: Console, survey: Survey, plan: UndoPlan) -> None:
     later = (_("Run {run} continued it after a failure, and is undone first.", run=run) for run in plan.later)
     rows = [
         *loss_rows_for_prompt(plan.lost_objects),
+        *leased_key_warning_rows(plan.leased),
         (_("Downtime"), describe_downtime(survey, plan)),
         *((_("Clients"), text) for text in plan.client_warnings),
         *((_("Left out"), text) for text in plan.host_warnings),

@@ -181,7 +181,7 @@ def _format_kind_count(count: int, kind: str) -> str:
 
 
 def leased_key_warning_rows(leased: LeasedKeys | None) -> list[tuple[str, str]]:
-    """Return the labelled line for a prompt; none if the data is known to have no leased key."""
+    """Return the labelled lines for a prompt; none if the data is known to have no leased key."""
     if leased is None or not (leased.keys or leased.problem):
         return []
     names = _list_leased_key_names(leased)
@@ -200,7 +200,15 @@ def leased_key_warning_rows(leased: LeasedKeys | None) -> list[tuple[str, str]]:
     )
     if leased.ttl and not leased.problem:
         sentences.append(_("The longest TTL is {seconds:,} s.", seconds=leased.ttl))
-    return [(_("Locks"), join_text(" ", sentences))]
+    rows = [(_("Locks"), join_text(" ", sentences))]
+    for primary in sorted(leased.primaries):
+        warning = _(
+            "{key} makes {name} the primary again. If Patroni has failed over since, PostgreSQL loses the later rows.",
+            key=format_stored_name(primary.key),
+            name=format_stored_name(primary.name),
+        )
+        rows.append(("Patroni", warning))
+    return rows
 
 
 def print_leased_keys(out: Console, leased: LeasedKeys | None) -> None:
@@ -216,5 +224,10 @@ def print_leased_keys(out: Console, leased: LeasedKeys | None) -> None:
 def _list_leased_key_names(leased: LeasedKeys) -> list[str]:
     """Return printable names, the shallowest first: a leader's key tends to lie above the many keys of its members."""
     keys = sorted(leased.keys, key=lambda key: (key.count(b"/"), key))
-    texts = (key[: bounds.KEY_NAME].decode("utf-8", "backslashreplace") for key in keys)
-    return [text if text.isprintable() else repr(text) for text in texts]
+    return [format_stored_name(key) for key in keys]
+
+
+def format_stored_name(name: bytes) -> str:
+    """Return a key or a short value as bounded, printable text."""
+    text = name[: bounds.KEY_NAME].decode("utf-8", "backslashreplace")
+    return text if text.isprintable() else repr(text)

@@ -40,11 +40,14 @@ def test_one_primary_has_every_committed_row_if_the_earlier_lock_holder_is_stopp
     lab.power_on("etcd1")
     until(lambda: not patroni.primaries(), "PostgreSQL to refuse writes")
 
+    refused = tool.run("recover", "--yes", lab.name)
+    assert refused.code == 20 and "--patroni-primary etcd1" in refused.error, refused.err
+
     def stop_holder_and_confirm():
         lab.shell("etcd1", "systemctl stop patroni")
-        return f"{lab.name}\n"
+        return "etcd1\n"
 
-    answers = {r"to continue: ": stop_holder_and_confirm}
+    answers = {r"its Patroni is stopped: ": stop_holder_and_confirm, r"to continue: ": f"{lab.name}\n"}
     screen = on_terminal(tool.argv("recover"), answers, env=tool.environment, cwd="/")
     assert screen.code == 0, screen.text
     prompt = " ".join(screen.text.partition("to continue:")[0].split())

@@ -153,6 +153,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     for module in (undo, clean):
         yield module, "probe_run_backups", lambda found, *_: found
     yield fleetrecover.flows.losses, "_diff_keys_into_losses", _compared
+    yield undo, "read_backup_leased_keys", lambda *_: None
     yield undo, "NodeReader", type("States", (_States,), {"situation": situation})
     yield secrets, "token_hex", lambda _n=8: "70ce"
     yield restore.RestorePlanner, "read_restore_states", lambda *_: dict(situation.states)

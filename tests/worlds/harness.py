@@ -317,6 +317,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         **_IN_UNDO,
         "Driver": Hands,
         "compute_undo_losses": lambda *_: None,
+        "read_backup_leased_keys": lambda *_: None,
         "release_marks_of_undone_restore": nothing,
         "read_restore_progress": lambda paths: paths,
         "NodeReader": restore_effects.ProgressReader,

@@ -19,6 +19,7 @@ from fleetrecover.cli.context import (
     print_json,
     print_message,
     require_confirmation,
+    require_named_primaries,
     settings,
 )
 from fleetrecover.cli.group import RecoverCommand
@@ -32,6 +33,7 @@ from fleetrecover.cli.params import (
     KeepRevision,
     Like,
     Method,
+    PatroniPrimary,
     Survivor,
     WorkDir,
     WritableFirst,
@@ -265,7 +267,7 @@ def _make_and_print_plan(
                     recovery_plan,
                     lost_objects=compute_survivor_choice_losses(found, transport, diagnosis.choice, options.survivor),
                 )
-                recovery_plan = collect_survivor_leased_keys(recovery_plan, found, transport)
+                recovery_plan = collect_survivor_leased_keys(recovery_plan, diagnosis.choice, found, transport)
     if recovery_plan is None:
         _print_empty_plan(found, diagnosis)
     else:
@@ -343,6 +345,7 @@ def recover(
     like: Like = None,
     image: Image = "",
     bump_revision: BumpRevision = None,
+    patroni_primary: PatroniPrimary = None,
     origin: Annotated[
         str | None,
         typer.Option(
@@ -394,7 +397,7 @@ def recover(
         if dry_run:
             _make_and_print_plan(options, written=written)
         else:
-            _recover_and_print_report(options, saved_plan, yes, written)
+            _recover_and_print_report(options, saved_plan, yes, patroni_primary or (), written)
 
 
 def _read_saved_plan(path: Path) -> SavedPlan:
@@ -404,7 +407,11 @@ def _read_saved_plan(path: Path) -> SavedPlan:
 
 
 def _recover_and_print_report(
-    options: RecoverOptions, saved_plan: SavedPlan | None, yes: str | None, written: WrittenInventory | None = None
+    options: RecoverOptions,
+    saved_plan: SavedPlan | None,
+    yes: str | None,
+    primaries: Sequence[str],
+    written: WrittenInventory | None,
 ) -> None:
     with open_fleet_with_cache(written) as (fleet, transport, surveyed):
         from fleetrecover.survey.cache import ReadCache
@@ -419,7 +426,7 @@ def _recover_and_print_report(
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_recovery_report
 
-        env = build_recover_environment(fleet, transport, yes, cache=cache)
+        env = build_recover_environment(fleet, transport, yes, cache=cache, primaries=primaries)
         is_attended = yes is None and saved_plan is None and not settings.json and sys.stdin.isatty()
         report = recover_interactively(env, options) if is_attended else flow.recover(env, options, agreed=saved_plan)
     if settings.json:
@@ -457,6 +464,7 @@ def step(
     dead: Dead = None,
     survivor: Survivor = None,
     yes: Yes = None,
+    patroni_primary: PatroniPrimary = None,
 ) -> None:
     """Run one kind of step, as the `fab` tasks do."""
     from fleetrecover.flows.recovery.single_step import (
@@ -500,6 +508,7 @@ def step(
         cluster, answer = survey.fleet.cluster, yes
         if not was_plan_confirmed_earlier(plan):
             print_summary(settings.err, survey, diagnosis, plan)
+            require_named_primaries(plan.leased, patroni_primary or (), cluster, yes)
         elif yes is None:
             answer = cluster
         require_confirmation(cluster, answer)

@@ -315,11 +315,12 @@ def _print_undo_plan(out: Any, survey: Any, plan: Any) -> None:
     """Print the summary of an undo. With -v, every step and every lost object comes before it."""
     from fleetrecover.report.confirmation import print_undo_summary
     from fleetrecover.report.console import print_stages
-    from fleetrecover.report.losses import print_plan_losses
+    from fleetrecover.report.losses import print_leased_keys, print_plan_losses
 
     if settings.verbose:
         print_stages(out, plan.stages, commands_of=survey.fleet)
         print_plan_losses(out, plan.lost_objects)
+        print_leased_keys(out, plan.leased)
         out.print()
     print_undo_summary(out, survey, plan)
 

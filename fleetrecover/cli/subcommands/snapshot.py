@@ -17,10 +17,11 @@ from fleetrecover.cli.context import (
     refuse_going_on_to_loss,
     register_plan_with_live_view,
     require_confirmation,
+    require_named_primaries,
     settings,
 )
 from fleetrecover.cli.group import CommandGroup
-from fleetrecover.cli.params import At, BumpRevision, Dead, Yes, build_recover_options
+from fleetrecover.cli.params import At, BumpRevision, Dead, PatroniPrimary, Yes, build_recover_options
 from fleetrecover.errors import Degraded, InputError, Refused, Undetermined, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 
@@ -186,6 +187,7 @@ def restore(
         bool, typer.Option("--dry-run", help=_("Check the snapshot and show the plan, but change nothing."))
     ] = False,
     bump_revision: BumpRevision = None,
+    patroni_primary: PatroniPrimary = None,
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
     names, moment = build_recover_options(dead, None).dead, parse_moment_option(at, "--at")
@@ -224,6 +226,7 @@ def restore(
             print_restore_plan(settings.err, survey, plan, commands=settings.verbose)
             refuse_going_on_to_loss(assess_restore_loss(survey))
             register_plan_with_live_view(plan)
+            require_named_primaries(plan.leased, patroni_primary or (), fleet.cluster, yes)
             require_confirmation(fleet.cluster, yes)
 
         env = RestoreEnvironment(

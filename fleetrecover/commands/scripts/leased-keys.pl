@@ -1,7 +1,8 @@
 # Prints the leased keys of a bbolt file by the rules of etcd/leases.py: each in hex with its TTL, then "end".
+# A leader key of Patroni also has its value, in hex.
 use strict;
-my ($path, $size, $max_depth, $max_node) = @ARGV;
-my (%buckets, %ttls, %leased, %seen);
+my ($path, $max_depth, $max_node) = @ARGV;
+my ($size, %buckets, %ttls, %leased, %leaders, %members, %seen);
 open my $file, "<:raw", $path or die;
 
 sub bytes {
@@ -48,6 +49,7 @@ sub fields {
 
 sub bucket { walk(unpack("Q< x8 a*", $buckets{$_[0]} // return), $_[1], 1) }
 
+$size = unpack "x24 V", bytes(0, 28) or die;
 my ($meta) = sort { $b->[1] <=> $a->[1] } map { [unpack "x32 Q< x24 Q<", bytes($_, 80)] } 0, $size;
 walk($meta->[0], "", sub { $buckets{$_[0]} = $_[1] }, 1);
 die unless $buckets{key};
@@ -55,7 +57,12 @@ bucket("lease", sub { my @lease = fields($_[1]); $ttls{$lease[1]} = $lease[2] ||
 %ttls and bucket("key", sub {
   return if $_[1] =~ m{^\x0a[\x80-\xff]*[\0-\x7f]/registry/};
   my ($key, $value, $lease) = (fields($_[1]))[1, 5, 6];
+  $leaders{$key} = $value if $key =~ m{/leader\z};
+  if (length $_[0] > 17) { delete $members{$key} } elsif ($key =~ m{/members/}) { $members{$key} = 1 }
   if (exists $ttls{$lease} and $value !~ /^k8s(\0|:enc:)/) { $leased{$key} = $ttls{$lease} } else { delete $leased{$key} }
 });
-print unpack("H*", $_), " $leased{$_}\n" for keys %leased;
+for my $key (keys %leased) {
+  my $is_patroni = exists $leaders{$key} && $members{substr($key, 0, -length "leader") . "members/$leaders{$key}"};
+  print unpack("H*", $key), " $leased{$key} ", $is_patroni ? unpack("H*", $leaders{$key}) : "", "\n";
+}
 print "end\n";

@@ -32,8 +32,9 @@ from fleetrecover.errors import (
     Undetermined,
     Unreachable,
 )
+from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.facts import Survey
-from fleetrecover.flows.leased_keys import collect_survivor_leased_keys
+from fleetrecover.flows.leased_keys import collect_survivor_leased_keys, refuse_failover_since_prompt
 from fleetrecover.flows.losses import compute_survivor_choice_losses
 from fleetrecover.flows.lost_writes import read_backups_for_undelete_advice
 from fleetrecover.flows.recovery.observe import (
@@ -107,6 +108,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
     env: RecoverEnvironment
     options: RecoverOptions
     saved: SavedPlan | None
+    shown_locks: LeasedKeys | None = None
 
     @property
     def command(self) -> str:  # type: ignore[override]
@@ -157,7 +159,8 @@ class _Recover(Flow[Planned, RecoveryReport]):
 
     def confirm(self, seen: Observation[Planned]) -> None:
         diagnosis, plan = seen.plan
-        plan = collect_survivor_leased_keys(plan, seen.survey, self.env.transport)
+        plan = collect_survivor_leased_keys(plan, diagnosis.choice, seen.survey, self.env.transport)
+        self.shown_locks = plan.leased
         self.env.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses, exact=self.saved is not None))
 
     def refuse_changed_plan(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:
@@ -173,6 +176,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
         must_compare_again = shown.is_none and shown.hosts and fresh is not agreed
         losses = self.list_losses(fresh) if must_compare_again else agreed.losses
         refuse_grown_loss(shown, assess_recovery_loss(fresh.survey, fresh_diagnosis, losses))
+        refuse_failover_since_prompt(self.shown_locks, fresh.survey, self.env.transport)
 
     def build_begin_record(self, seen: Observation[Planned]) -> Mapping[str, Any]:
         diagnosis, plan = seen.plan

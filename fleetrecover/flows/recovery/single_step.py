@@ -20,8 +20,9 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor
 from fleetrecover.endings.run_advice import FinalState
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, StoppedPartWay, UsageError
+from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.facts import RESEED, Survey
-from fleetrecover.flows.leased_keys import collect_survivor_leased_keys
+from fleetrecover.flows.leased_keys import collect_survivor_leased_keys, refuse_failover_since_prompt
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, diagnose_after_stop, survey_and_plan
 from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, run_flow
@@ -86,12 +87,13 @@ def finish_run(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryRepo
         return remaining.plan
 
 
-@dataclass(frozen=True)
+@dataclass
 class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
     env: RecoverEnvironment
     options: RecoverOptions
     task: str
     host: str | None
+    shown_locks: LeasedKeys | None = None
 
     @property
     def command(self) -> str:  # type: ignore[override]
@@ -134,8 +136,9 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
 
     def confirm(self, seen: Observation[tuple[Diagnosis, Plan]]) -> None:
         diagnosis, plan = seen.plan
-        if not plan.resumed:  # only the first task shows the summary
-            plan = collect_survivor_leased_keys(plan, seen.survey, self.env.transport)
+        if not was_plan_confirmed_earlier(plan):  # only the task that confirms shows the summary
+            plan = collect_survivor_leased_keys(plan, diagnosis.choice, seen.survey, self.env.transport)
+        self.shown_locks = plan.leased
         self.env.confirm(seen.survey, diagnosis, plan)
 
     def refuse_changed_plan(
@@ -143,6 +146,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
     ) -> None:
         if fingerprint(fresh.survey, fresh.plan[1]) != fingerprint(agreed.survey, agreed.plan[1]):
             raise Refused(CHANGED, hint=_("run the same command again"))
+        refuse_failover_since_prompt(self.shown_locks, fresh.survey, self.env.transport)
 
     def build_begin_record(self, seen: Observation[tuple[Diagnosis, Plan]]) -> Mapping[str, Any]:
         diagnosis, plan = seen.plan

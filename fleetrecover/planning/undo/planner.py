@@ -27,6 +27,7 @@ from fleetrecover.cluster.supervisors import (
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
+from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, run_id_of_backup_name
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, ngettext
@@ -108,6 +109,7 @@ class UndoPlan:
     hides: str = ""
     instead: str = ""
     lost_objects: Losses | None = None  # set for the prompt only
+    leased: LeasedKeys | None = field(default=None, kw_only=True)  # set for the prompt only
     lowers_revision: bool = False  # the run had raised it
     blinds_watchers: bool = False
     was_available: bool | None = None  # whether a restore replaced a cluster that had quorum; None if not recorded
