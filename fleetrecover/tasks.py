@@ -55,11 +55,11 @@ def dead_and_survivor_arguments(dead: Text, survivor: Text) -> list[str]:
     return [*words, "--survivor", survivor] if survivor else words
 
 
-def run_step_command(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes: Text) -> None:
+def run_step_command(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes: Text, *more: str) -> None:
     """Run one task through `fleetrecover step`."""
     settings.fab_options = format_repeated_options(dead, survivor)
     words = ["step", name, *(["--host", host] if host else []), *dead_and_survivor_arguments(dead, survivor)]
-    run_fleetrecover(inventory, *words, *(["--yes", yes] if yes else []))
+    run_fleetrecover(inventory, *words, *more, *(["--yes", yes] if yes else []))
 
 
 HELP = {
@@ -68,6 +68,7 @@ HELP = {
     "dead": _("Hosts that are off, and stay off until the recovery ends, separated by commas."),
     "survivor": _("Recover from this host's data, even if another has more."),
     "yes": _("Confirm with the cluster's name instead of a prompt."),
+    "patroni_primary": _("Confirm that this member was the last primary, or that its Patroni is stopped."),
     "container": _("Use this container instead of etcd's. It may be stopped."),
     "run": _("The run's id, or its last four characters."),
 }
@@ -148,10 +149,17 @@ def run_config(_: Any, host: str, container: Text = None, inventory: Text = None
 
 @runbook_task
 def fence(
-    _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
+    _: Any,
+    inventory: Text = None,
+    host: Text = None,
+    dead: Text = None,
+    survivor: Text = None,
+    yes: Text = None,
+    patroni_primary: Text = None,
 ) -> None:
     """5. Stop every etcd, remove its restart policy and rename it."""
-    run_step_command("fence", inventory, host, dead, survivor, yes)
+    primaries = ["--patroni-primary", patroni_primary] if patroni_primary else []
+    run_step_command("fence", inventory, host, dead, survivor, yes, *primaries)
 
 
 @runbook_task

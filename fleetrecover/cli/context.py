@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from fleetrecover.apply.events import Events
     from fleetrecover.cluster.replica import DataLoss
     from fleetrecover.diagnosis.result import Diagnosis
+    from fleetrecover.etcd.leases import LeasedKeys
     from fleetrecover.facts import Survey
     from fleetrecover.flows.recovery.observe import RecoverEnvironment
     from fleetrecover.model import Fleet, Transport
@@ -71,6 +72,8 @@ class GlobalOptions:
     trace: Lines = field(default_factory=lambda: Lines(print_message), kw_only=True)
     words: Sequence[str] = field(default=(), kw_only=True)
     """The command line that is running."""
+    typed_words: Sequence[str] = field(default=(), kw_only=True)
+    """The command line that the operator has typed, in its own order."""
     invoke: Callable[[Sequence[str]], int] | None = field(default=None, kw_only=True)
     """Runs another command line with the same global options. None if a program has called the command's function."""
     connection: tuple[Fleet, Transport] | None = field(default=None, kw_only=True)
@@ -261,9 +264,14 @@ def print_json(document: dict[str, Any]) -> None:
 
 
 def build_recover_environment(
-    fleet: Fleet, transport: Transport, yes: str | None, command: str = "recover", cache: ReadCache | None = None
+    fleet: Fleet,
+    transport: Transport,
+    yes: str | None,
+    command: str = "recover",
+    cache: ReadCache | None = None,
+    primaries: Sequence[str] = (),
 ) -> RecoverEnvironment:
-    """Build the environment of a recovery."""
+    """Build the environment of a recovery. `primaries` are the values of `--patroni-primary`."""
     from fleetrecover.flows.recovery.observe import RecoverEnvironment
     from fleetrecover.survey.cache import ReadCache
 
@@ -271,7 +279,7 @@ def build_recover_environment(
         fleet,
         transport,
         settings.build_progress_reporter(fleet),
-        build_plan_confirmer(fleet, yes),
+        build_plan_confirmer(fleet, yes, primaries),
         command=command,
         cache=cache or ReadCache(),
         unasked=yes is not None,
@@ -315,7 +323,7 @@ def refuse_going_on_to_loss(loss: DataLoss) -> None:
     raise type(refusal).with_nothing_changed(problem, hint=hint)
 
 
-def build_plan_confirmer(fleet: Fleet, yes: str | None) -> Any:
+def build_plan_confirmer(fleet: Fleet, yes: str | None, primaries: Sequence[str]) -> Any:
     """Return the function that shows the plan and asks the operator to type the cluster's name."""
 
     def show_plan_and_confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
@@ -325,9 +333,30 @@ def build_plan_confirmer(fleet: Fleet, yes: str | None) -> Any:
         print_plan_for_confirmation(settings.err, survey, diagnosis, plan, verbose=settings.verbose)
         refuse_going_on_to_loss(assess_recovery_loss(survey, diagnosis, plan.lost_objects))
         register_plan_with_live_view(plan)
+        require_named_primaries(plan.leased, primaries, fleet.cluster, yes)
         require_confirmation(fleet.cluster, yes)
 
     return show_plan_and_confirm
+
+
+def require_named_primaries(leased: LeasedKeys | None, named: Sequence[str], cluster: str, yes: str | None) -> None:
+    """Raise Refused unless each primary that Patroni would promote again is `named`, or is typed on the terminal."""
+    from fleetrecover.cli import patroni
+
+    unnamed = patroni.list_unnamed_primaries(leased, named)
+    if not unnamed or settings.dry_run:
+        return
+    if yes is not None or not sys.stdin.isatty():
+        names = sorted({name for __, name in unnamed})
+        missing_yes = cluster if yes is None else None
+        is_fab = settings.fab_options is not None
+        raise patroni.build_unnamed_primaries_refusal(names, settings.typed_words, missing_yes, is_fab=is_fab)
+    for key, name in unnamed:
+        condition = patroni.describe_what_to_stop(name)
+        print_message(_("{key} names {name}. {condition}", key=key, name=name, condition=condition))
+        question = _('Type "{name}" if it was the last primary, or its Patroni is stopped: ', name=name)
+        if not confirm_on_terminal(question, partial(patroni.describe_wrong_primary, name)):
+            raise NotConfirmed(_("not confirmed; nothing was changed"))
 
 
 def require_confirmation(cluster: str, yes: str | None) -> None:

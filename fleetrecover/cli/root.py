@@ -195,6 +195,7 @@ def run_command_line(argv: Sequence[str]) -> int:
 
         install_help_formatter()
     settings.invoke = _invoke_typer_app
+    settings.typed_words = argv
     with guard_output():
         with handle_ctrl_c(settings.waits) as interruption:
             code = _invoke_and_report_errors(words, interruption)

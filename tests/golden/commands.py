@@ -236,7 +236,7 @@ def _evidence() -> Iterator[Made]:
     yield "leads_nowhere", causes.probe_address_unreachable("10.0.0.9", 2380)
     service = replace(make_container(1, 3), state="exited", spec=UnitSpec("etcd", ("etcd",), user=SHELL_ODD))
     yield "missing_user", causes.find_missing_user(service)
-    yield "leased_keys", history.list_leased_keys("/var/lib/etcd/member/snap/db", 4096, 1 << 20)
+    yield "leased_keys", history.list_leased_keys("/var/lib/etcd/member/snap/db", 1 << 20)
     yield "listen", peer_port.listen_on_port(2380, 2)
     peer_files = evidence.CertificateFiles("/peer.pem", "/peer-key.pem", "/ca.pem")
     yield "query_port", peer_port.query_port("10.0.0.2", 2380, "/members", peer_files, needs_tls=True)

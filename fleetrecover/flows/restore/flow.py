@@ -20,7 +20,7 @@ from fleetrecover.errors import (
 )
 from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.facts import RESTORE, Survey
-from fleetrecover.flows.leased_keys import read_leased_keys_from_file
+from fleetrecover.flows.leased_keys import read_snapshot_leased_keys, refuse_failover_since_prompt
 from fleetrecover.flows.losses import compute_restore_losses
 from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions, RestorePlanner
 from fleetrecover.flows.restore.run import RestoreReport, RestoreRun
@@ -46,16 +46,17 @@ def preview_restore(env: RestoreEnvironment, options: RestoreOptions) -> tuple[S
     with scratch_directory() as directory:
         flow = _Restore(env, RestorePlanner(env, replace(options, replace_living=True, dry_run=True), directory))
         seen = flow.survey_and_plan(None)
-        plan = replace(seen.plan, lost_objects=flow.list_losses(seen), leased=flow.read_snapshot_leased_keys())
+        plan = replace(seen.plan, lost_objects=flow.list_losses(seen), leased=flow.list_locks(seen))
     if seen.survey.healthy_nodes and not (options.replace_living or plan.has_moved_data):
         plan = replace(plan, notes=(*plan.notes, _("the cluster is available, so the restore needs --replace-living")))
     return seen.survey, plan
 
 
-@dataclass(frozen=True)
+@dataclass
 class _Restore(Flow[RestorePlan, RestoreReport]):
     env: RestoreEnvironment
     planner: RestorePlanner
+    shown_locks: LeasedKeys | None = None
     command = "snapshot restore"
 
     def survey_and_plan(self, agreed: Observation[RestorePlan] | None) -> Observation[RestorePlan]:
@@ -69,13 +70,14 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         return compute_restore_losses(seen.survey, self.env.transport, seen.plan.chosen.name, self.planner.file.path)
 
     def confirm(self, seen: Observation[RestorePlan]) -> None:
-        self.env.confirm(
-            seen.survey, replace(seen.plan, lost_objects=seen.losses, leased=self.read_snapshot_leased_keys())
-        )
+        self.shown_locks = self.list_locks(seen)
+        self.env.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses, leased=self.shown_locks))
 
-    def read_snapshot_leased_keys(self) -> LeasedKeys | None:
+    def list_locks(self, seen: Observation[RestorePlan]) -> LeasedKeys | None:
         """Return the snapshot's leased keys; None if a resumed restore no longer needs the file."""
-        return read_leased_keys_from_file(self.planner.file.path) if self.planner.file is not None else None
+        if self.planner.file is None:
+            return None
+        return read_snapshot_leased_keys(self.planner.file.path, seen.plan, seen.survey, self.env.transport)
 
     def refuse_changed_plan(self, agreed: Observation[RestorePlan], fresh: Observation[RestorePlan]) -> None:
         if r.fingerprint_restore_plan(fresh.survey, fresh.plan) != r.fingerprint_restore_plan(
@@ -83,6 +85,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         ):
             raise Refused(CHANGED, hint=_("run the same command again"))
         refuse_grown_loss(assess_restore_loss(agreed.survey), assess_restore_loss(fresh.survey))
+        refuse_failover_since_prompt(self.shown_locks, fresh.survey, self.env.transport)
 
     def build_begin_record(self, seen: Observation[RestorePlan]) -> Mapping[str, Any]:
         plan = seen.plan

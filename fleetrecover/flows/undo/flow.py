@@ -36,6 +36,7 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.last_checks import await_and_check_kubernetes
+from fleetrecover.flows.leased_keys import read_backup_leased_keys
 from fleetrecover.flows.losses import compute_undo_losses
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.flows.session import (
@@ -194,7 +195,8 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         return compute_undo_losses(seen.survey, self.env.transport, seen.run)
 
     def confirm(self, seen: Observation[u.UndoPlan]) -> None:
-        self.env.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses))
+        leased = read_backup_leased_keys(seen.survey, self.env.transport, seen.run)
+        self.env.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses, leased=leased))
 
     def refuse_changed_plan(self, agreed: Observation[u.UndoPlan], fresh: Observation[u.UndoPlan]) -> None:
         if not _is_same_undo_plan(agreed.plan, fresh.plan):
