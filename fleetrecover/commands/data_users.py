@@ -12,6 +12,8 @@ from fleetrecover.commands.shell import load_node_script
 from fleetrecover.facts import DataUser
 from fleetrecover.model import Command, Result
 
+GUARD_FAILS = "data-guard"
+"""The kind, in `NodeFacts.unknown`, of a guard that has exited with an error. It would do so again after the fence."""
 _DEFINITION = (
     "is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}"
 )

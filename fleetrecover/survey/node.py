@@ -14,7 +14,7 @@ from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import find_backup_to_read
 from fleetrecover.commands import evidence, node_programs, probes
 from fleetrecover.commands.base import TIMED_OUT, Probe
-from fleetrecover.commands.data_users import find_data_users
+from fleetrecover.commands.data_users import GUARD_FAILS, find_data_users
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import (
     FORBIDDEN,
@@ -330,9 +330,14 @@ def collect_data_users(
 ) -> NodeFacts:
     """Add the containers and processes that would still use the data after the fence."""
     for probe in data_users_probes(fleet, node, data_and_wal_dirs):
-        users, problem = reader.try_parse(probe, reader.run_batch([probe])[0])
+        [result] = reader.run_batch([probe])
+        users, problem = reader.try_parse(probe, result)
+        failures = probe_failure_entries(probe, problem)
+        # The guard exits with 1 on any error. One that was cut short may succeed in the move, which allows more time.
+        if result.exit_code == 1:
+            failures = tuple(replace(each, kind=GUARD_FAILS) for each in failures)
         others = tuple(user for user in users or () if not _is_own_instance(fleet, node, user))
-        node = replace(node, data_users=others, unknown=node.unknown + probe_failure_entries(probe, problem))
+        node = replace(node, data_users=others, unknown=node.unknown + failures)
     return node
 
 

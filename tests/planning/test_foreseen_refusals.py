@@ -8,10 +8,11 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.commands.data_users import GUARD_FAILS
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
-from fleetrecover.facts import DataUser
+from fleetrecover.facts import DataUser, Problem
 from fleetrecover.planning.guards import foreseen_refusal_finding
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo.planner import make_undo_plan
@@ -28,6 +29,7 @@ from tests.planning.builders import (
 
 SIDECAR = DataUser(id="ab12", name="backup", path="/data", is_container=True, is_etcd=False)
 SECOND_ETCD = replace(SIDECAR, name="rescue", is_etcd=True)
+FAILED_GUARD = (Problem(GUARD_FAILS, "exit code 1: unknown container state"),)
 
 
 def plan(survey, **options):
@@ -69,10 +71,23 @@ def test_another_host_whose_data_is_in_use_is_left_out_and_its_data_is_not_moved
     assert "container backup" in str(made.left_out)
 
 
+def test_a_failing_guard_stops_its_survivor_and_leaves_another_host_out_but_does_not_stop_a_start():
+    cause = diagnose(with_node(stopped_survey(3, wiped=2), "n1", unknown=FAILED_GUARD), RecoverOptions()).cause
+    assert "cannot be moved: exit code 1: unknown container state" in cause.message
+    with pytest.raises(Refused, match="unknown container state"):
+        plan(with_node(stopped_survey(3, wiped=2), "n1", unknown=FAILED_GUARD))
+    seen = with_node(stopped_survey(3, wiped=0), "n2", unknown=FAILED_GUARD)
+    assert list(plan(seen, survivor="n1").left_out) == list(plan_restore(seen, replace_living=True).left_out) == ["n2"]
+    startable = stopped_survey(3, wiped=1)
+    assert plan(startable).remedy is Remedy.START
+    assert plan(with_node(startable, "n2", unknown=FAILED_GUARD)).steps == plan(startable).steps
+
+
 @pytest.mark.parametrize(
     ("change", "message"),
     [
         (lambda seen: with_node(seen, "n2", data_users=(SIDECAR,)), "container backup"),
+        (lambda seen: with_node(seen, "n2", unknown=FAILED_GUARD), "unknown container state"),
         (lambda seen: with_node(seen, "n2", taken_name="etcd"), "has the name that the member needs"),
         (lambda seen: with_data_dir(seen, "n2", inner=("member is a mount point",)), "member is a mount point"),
         (
@@ -80,7 +95,7 @@ def test_another_host_whose_data_is_in_use_is_left_out_and_its_data_is_not_moved
             "/w.fleetrecover is a symbolic link or belongs to another user",
         ),
     ],
-    ids=["user", "name", "mount", "WAL backup"],
+    ids=["user", "guard", "name", "mount", "WAL backup"],
 )
 def test_a_restore_leaves_a_serving_cluster_alone_if_a_step_would_refuse(change, message):
     survey = healthy_survey()

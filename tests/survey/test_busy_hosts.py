@@ -8,6 +8,7 @@ from rich.console import Console
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.containers import inspect_etcd_containers
+from fleetrecover.commands.data_users import GUARD_FAILS, find_data_users, refuse_containers_on_data
 from fleetrecover.commands.shell import load_node_script
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import LoginFailed, TooMuch
@@ -90,6 +91,27 @@ def test_the_member_and_a_supervised_etcd_are_no_users_of_the_data():
     ]
     [user] = surveyed({"data-users": reply("\n".join(said), exit_code=71)}).node("etcd1").data_users
     assert (user.name, user.is_etcd) == ("rescue", True)
+
+
+@pytest.mark.parametrize(("exit_code", "is_error"), [(1, True), (TIMED_OUT, False), (137, False)])
+def test_a_guard_that_was_cut_short_is_not_expected_to_fail_again(exit_code, is_error):
+    kinds = {problem.kind for problem in surveyed({"data-users": failed(exit_code)}).node("etcd1").unknown}
+    assert (GUARD_FAILS in kinds, "data-users" in kinds) == (is_error, not is_error)
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.parametrize(("rejected", "exit_code"), [("*status=*", 0), ("*", 1)], ids=["the filter", "every listing"])
+def test_containers_are_listed_without_a_filter_that_podman_rejects(shell, tmp_path, rejected, exit_code):
+    tools = program(
+        tmp_path / "bin", "docker", f'echo "$*" >>{tmp_path}/calls; case "$*" in {rejected}) exit 125 ;; esac'
+    )
+    program(tmp_path / "bin", "grep", f"echo /proc/0/cgroup:0::/libpod-{'a' * 64}.scope")  # a container is running
+    done = run(shell, find_data_users(refuse_containers_on_data("docker", str(tmp_path / "data"), "")).command, tools)
+    assert done.returncode == exit_code, done.stderr
+    assert (tmp_path / "calls").read_text().splitlines()[:2] == [
+        "ps -q --no-trunc --filter status=restarting",
+        "ps -q --no-trunc",
+    ]
 
 
 def test_a_container_that_is_no_etcd_but_has_its_name_is_noted():

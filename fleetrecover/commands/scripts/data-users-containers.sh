@@ -3,8 +3,11 @@ list_groups() { grep -s -m 1 -E '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/c
 groups=$(list_groups)
 # Listing hundreds of running containers is costly, and needless if /proc shows their processes.
 list_unseen() {
-  if [ -n "$groups" ] && [ "${cli##*/}" = docker ]; then set -- --filter status=restarting; fi
-  "$cli" ps -q --no-trunc "$@" </dev/null
+  if [ -n "$groups" ] && [ "${cli##*/}" = docker ]; then
+    # `docker` may be podman's wrapper, and podman rejects this filter.
+    "$cli" ps -q --no-trunc --filter status=restarting </dev/null 2>/dev/null && return
+  fi
+  "$cli" ps -q --no-trunc </dev/null
 }
 unseen=$(list_unseen) || exit 1
 # A container that $cli does not list has exited meanwhile, or is another runtime's.

@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.cluster.replica import Replica
+from fleetrecover.commands.data_users import GUARD_FAILS
 from fleetrecover.commands.space import kib_with_margin
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
@@ -123,6 +124,11 @@ _ETCD_USES_DATA = _PROCESS_USES_DATA.with_wording(
     N_("run `{stop}`. If the process is still there after 10 seconds, run `{kill}`. Then run {again}"),
 )
 
+_USERS_UNKNOWN = _CONTAINER_USES_DATA.with_wording(
+    N_("{node}: the search for other users of etcd's data fails, so the data cannot be moved: {problem}"),
+    N_("correct that error on {node}, then run {again}"),
+)
+
 _FOREIGN_BACKUP_DIR = FindingType(
     "foreign-backup-dir",
     Severity.ERROR,
@@ -164,6 +170,9 @@ def data_move_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report what a script that moves the node's data, out or back in, would refuse after the fence."""
     for user in node.data_users:
         yield data_user_finding(survey, node, user)
+    for problem in node.unknown:
+        if problem.kind == GUARD_FAILS:
+            yield _USERS_UNKNOWN.build_finding(node.name, problem=problem.message)
     # Another login than root takes root's directory for foreign, and is told about its permissions instead.
     if node.data is not None and node.data.foreign_wal_root and node.data.who.endswith(ROOT):
         path = node.data.foreign_wal_root
