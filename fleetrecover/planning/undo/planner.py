@@ -434,6 +434,7 @@ def _plan_single_undo(
         serving=bool(now.healthy_nodes),
         silent=unresponsive_hosts(survey),
         lost_objects=None,
+        leased=None,
         later=(),
         changes_members=True,
         raises_revision=False,
