@@ -28,10 +28,12 @@ def refuse_containers_on_data(cli: str, data: str, wal: str) -> list[str]:
     """Return lines that exit with STILL_RUNNING if a running container uses `data` or `wal`, and print each.
 
     A mount on or below the directory counts, also through a link. A writable mount above it counts only if the container
-    has a file of the data open, or runs an etcd that has no other database.
+    has a file of the data open, or runs an etcd that has no other database. Outside the containers, only an etcd that has
+    the database open counts.
     """
     search = load_node_script("data-users-containers.sh", cli=cli, FR_TEMPLATE=_DEFINITION)
-    return _refuse_users(load_node_script("local-paths.sh") + search, data, wal)
+    on_host = load_node_script("data-users-host-etcd.sh")
+    return _refuse_users(on_host + load_node_script("local-paths.sh") + search, data, wal)
 
 
 def refuse_processes_on_data(data: str, wal: str, *, only_etcd: bool) -> list[str]:

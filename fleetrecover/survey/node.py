@@ -12,6 +12,7 @@ from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.cluster.obstacles import can_ignore_absent_mount, has_run_without_mount
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import find_backup_to_read
+from fleetrecover.cluster.supervisors import units_running_etcd_directly
 from fleetrecover.commands import evidence, node_programs, probes
 from fleetrecover.commands.base import TIMED_OUT, Probe
 from fleetrecover.commands.data_users import GUARD_FAILS, find_data_users
@@ -337,6 +338,9 @@ def collect_data_users(
         if result.exit_code == 1:
             failures = tuple(replace(each, kind=GUARD_FAILS) for each in failures)
         others = tuple(user for user in users or () if not _is_own_instance(fleet, node, user))
+        # Such a unit forbids every run already. Its etcd may be the member, with the wrong runtime in the inventory.
+        if uses_container_cli(fleet, node.host) and any(unit.active for unit in units_running_etcd_directly(node)):
+            others = tuple(user for user in others if user.is_container)
         node = replace(node, data_users=others, unknown=node.unknown + failures)
     return node
 

@@ -15,7 +15,7 @@ from fleetrecover.lab.worker import DEAD_MOUNT, make_worker
 from fleetrecover.model import Result
 from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import Containers
-from tests.e2e.advice import type_lines, types, with_sudo_password
+from tests.e2e.advice import quoted, type_line, type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION
 from tests.e2e.snapshots import saved
 from tests.e2e.tool import Tool, state_of
@@ -153,6 +153,33 @@ def test_a_hung_etcd_outside_its_service_is_ended_by_the_printed_lines(fleet):
     type_lines(refused.err)
     assert tool.run("recover", "--yes", lab.name).code == 0
     assert lab.client().verify(written, "etcd1").is_intact
+
+
+@pytest.mark.slow
+def test_an_etcd_outside_docker_stops_a_restore_only_if_it_has_the_members_database_open(fleet):
+    """The second etcd waits for the database's lock, which it would get at the fence."""
+    lab, tool = with_sudo_password(*fleet(1))
+    saved(tool, "one")
+    lab.shell("etcd1", "docker cp etcd:/usr/local/bin/etcd /tmp/etcd")
+
+    def start_by_hand(directory, port):
+        urls = f"--listen-peer-urls=http://127.0.0.1:{port} --listen-client-urls=http://127.0.0.1:{port + 1}"
+        etcd = f"/tmp/etcd --data-dir={directory} {urls} --advertise-client-urls=http://127.0.0.1:{port + 1}"
+        pid = lab.shell("etcd1", f"setsid {etcd} </dev/null >/dev/null 2>&1 & echo $!").strip()
+        wait_until(lambda: "/snap/db" in lab.shell("etcd1", f"ls -l /proc/{pid}/fd"), "etcd to open its database")
+        return pid
+
+    other_cluster, second = start_by_hand("/tmp/other", 12379), start_by_hand(DATA, 22379)
+    backup_job = lab.shell("etcd1", f"setsid sleep 9999 <{DATA}/member/snap/db >/dev/null 2>&1 & echo $!").strip()
+    restore = ("snapshot", "restore", "one", "--replace-living")
+    try:
+        error = refused_without_a_change(lab, tool, *restore)
+        assert f"process etcd (PID {second})" in " ".join(error.split())
+        type_line(quoted(error)[0])
+        assert tool.run(*restore, "--yes", lab.name).code == 0
+        assert lab.exec("etcd1", ["kill", "-0", other_cluster, backup_job]).returncode == 0
+    finally:
+        lab.shell("etcd1", f"kill -9 {other_cluster} {second} {backup_job}; rm -r /tmp/etcd /tmp/other")
 
 
 @pytest.mark.slow

@@ -1,6 +1,7 @@
 """A host that runs other things: its pods are not inspected, and a slow or oversize answer is called what it is."""
 
 import json
+from dataclasses import replace
 
 import pytest
 from rich.console import Console
@@ -12,11 +13,14 @@ from fleetrecover.commands.data_users import GUARD_FAILS, find_data_users, refus
 from fleetrecover.commands.shell import load_node_script
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import LoginFailed, TooMuch
+from fleetrecover.facts import Supervisor, SupervisorKind
 from fleetrecover.model import Command, EtcdSettings, Fleet, Host
 from fleetrecover.report.diagnosis import print_diagnosis
 from fleetrecover.snapshots.advice import add_snapshot_finding
 from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState, make_catalogue
 from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.node import collect_data_users
+from fleetrecover.survey.reader import NodeReader
 from tests.commands.shells import EACH_SHELL, program, run
 from tests.fakes.transport import FakeTransport, failed, reply
 from tests.survey.builders import INSPECT, sound
@@ -91,6 +95,16 @@ def test_the_member_and_a_supervised_etcd_are_no_users_of_the_data():
     ]
     [user] = surveyed({"data-users": reply("\n".join(said), exit_code=71)}).node("etcd1").data_users
     assert (user.name, user.is_etcd) == ("rescue", True)
+
+
+@pytest.mark.parametrize("is_active", [False, True])
+def test_an_etcd_outside_docker_is_a_user_unless_a_running_unit_accounts_for_it(is_active):
+    unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=is_active)
+    node = replace(surveyed({}).node("etcd1"), starters=(unit,))
+    said = reply("etcd process etcd (7) uses it at /var/lib/etcd", exit_code=71)
+    reader = NodeReader(node.host, FakeTransport({"etcd1": {"data-users": said}}))
+    users = collect_data_users(Fleet("prod", HOSTS), reader, node, ("/var/lib/etcd", "")).data_users
+    assert [user.id for user in users] == ([] if is_active else ["7"])
 
 
 @pytest.mark.parametrize(("exit_code", "is_error"), [(1, True), (TIMED_OUT, False), (137, False)])
