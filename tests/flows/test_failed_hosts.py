@@ -27,7 +27,7 @@ from tests.worlds.regressions import available
 from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
 
-HIDES = {"hides": "n3 has the last copy", "instead": "recover"}
+HIDES = ("n3 has the last copy", "recover")
 
 
 def cluster(version: str = "3.4.23", size: int = 3) -> World:
@@ -141,7 +141,8 @@ def test_the_rebuild_is_undone_alone_once_the_first_run_has_been_cleaned(rebuilt
 def test_a_refusal_of_the_first_run_comes_before_its_rebuild_is_undone(rebuilt, monkeypatch):
     world, __, first, second = rebuilt
     monkeypatch.setattr(
-        "fleetrecover.planning.undo.planner.describe_last_copy_risk", lambda _survey, run: HIDES if run == first else {}
+        "fleetrecover.planning.undo.planner.describe_last_copy_risk",
+        lambda _survey, run: HIDES if run == first else ("", ""),
     )
     assert say(world, "undo", run=LAST).code == 20
     assert available(world) == {1, 3} and not world.host("n1").kept[second].undone
@@ -151,7 +152,7 @@ def test_undo_last_finishes_an_undo_that_stopped_between_the_two_runs(rebuilt, m
     world, original, first, second = rebuilt
 
     def left_behind(survey, run):
-        return HIDES if run == first and not survey.healthy_nodes and world.host("n1").kept[second].undone else {}
+        return HIDES if run == first and not survey.healthy_nodes and world.host("n1").kept[second].undone else ("", "")
 
     with monkeypatch.context() as patch:
         patch.setattr("fleetrecover.planning.undo.planner.describe_last_copy_risk", left_behind)

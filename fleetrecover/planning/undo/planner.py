@@ -413,6 +413,7 @@ def _plan_single_undo(
     else:
         change = estimate_undo_loss_and_gain(now, run, kind, _hosts_to_undo(now, kept))
     installed = [state.note for state in states.values() if state.is_installed and state.note]
+    hides, instead = describe_last_copy_risk(survey, run)
     plan = UndoPlan(
         run=run,
         cluster=survey.fleet.cluster,
@@ -433,12 +434,8 @@ def _plan_single_undo(
         was_available=next((state.note.get("available") for state in states.values() if state.note), None),
         serving=bool(now.healthy_nodes),
         silent=unresponsive_hosts(survey),
-        lost_objects=None,
-        leased=None,
-        later=(),
-        changes_members=True,
-        raises_revision=False,
-        **describe_last_copy_risk(survey, run),
+        hides=hides,
+        instead=instead,
     )
     # Without a bump, the revision still goes down by the writes since the run.
     if plan.written_since != 0:

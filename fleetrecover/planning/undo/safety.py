@@ -36,27 +36,25 @@ _NO_AGREED_BACKUP = _(
 )
 
 
-def describe_last_copy_risk(survey: Survey, run: str) -> Mapping[str, str]:
+def describe_last_copy_risk(survey: Survey, run: str) -> tuple[str, str]:
     """Return `hides` and `instead` for an `UndoPlan` if a reseed's survivor is lost and its targets have the last copy."""
     open_run = find_open_run(survey)
     if open_run is None or (open_run.run, open_run.method) != (run, RESEED):
-        return {}
+        return "", ""
     survivor = survey.accessible_node(open_run.survivor)
     run_dir = survivor.run_dir(run) if survivor is not None else None
     given = seeded_nodes(survey, run)
     if not given or (survivor is not None and (survivor.has_member_data or (run_dir is not None and run_dir.original))):
-        return {}
+        return "", ""
     names = ", ".join(node.name for node in given)
-    return {
-        "hides": ngettext(
-            "{names} has the last reachable copy of the data of {survivor}",
-            "{names} have the last reachable copy of the data of {survivor}",
-            len(given),
-            names=names,
-            survivor=open_run.survivor,
-        ),
-        "instead": lost_survivor_advice(survey, frozenset(), open_run),
-    }
+    hides = ngettext(
+        "{names} has the last reachable copy of the data of {survivor}",
+        "{names} have the last reachable copy of the data of {survivor}",
+        len(given),
+        names=names,
+        survivor=open_run.survivor,
+    )
+    return hides, lost_survivor_advice(survey, frozenset(), open_run)
 
 
 def refuse_if_later_run_exists(survey: Survey, run: str) -> None:

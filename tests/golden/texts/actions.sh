@@ -77,6 +77,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=''
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -130,6 +131,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=''
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -211,6 +213,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=''
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -256,6 +259,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=''
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -471,6 +475,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -492,6 +497,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -591,6 +597,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -608,6 +615,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -735,7 +743,7 @@ rm -f /d.keep/r1/original/no-member
 rmdir /d.keep/r1/original 2>/dev/null || true
 sync -f /d 2>/dev/null || { dirname /d; find -H /d -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 set -eu
-# the first 22 lines are those of move_aside wal apart
+# the first 23 lines are those of move_aside wal apart
 if [ -L /d.keep/r1/original ]; then
   there=$(readlink /d.keep/r1/original)
   away=${there%/original}; [ "${away##*/}" = r1 ] || exit 72
@@ -745,6 +753,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -803,6 +812,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -845,7 +855,7 @@ undo: -
 reunite: at most 60.0 s, 8388608 bytes, exit codes 0
 shown: check that the WAL is in place
 set -eu
-# the first 22 lines are those of move_aside wal apart
+# the first 23 lines are those of move_aside wal apart
 undo: nothing to undo
 
 === remove_run wal apart
@@ -961,6 +971,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=podman FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -978,6 +989,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=podman FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -1158,7 +1170,15 @@ undo: -
 mark-undoing: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-: > /d.keep/r1/undoing
+echo raise > /d.keep/r1/undoing
+sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+undo: -
+
+=== unmark undoing
+unmark-undoing: at most 60.0 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+rm -f /d.keep/r1/undoing
 sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 undo: -
 

@@ -29,6 +29,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -481,6 +482,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=''
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh
@@ -494,6 +496,7 @@ find_data_users() (
 set +e
 FR_DATA=/d FR_WAL=/fast/wal
 … data-users.sh
+… data-users-host-etcd.sh
 … local-paths.sh
 cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
 … data-users-containers.sh

@@ -110,10 +110,10 @@ docker_pid() {
 docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
 crio_etcd_ids() {
-cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
 }
 docker_etcd_ids() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
 }
 FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
@@ -134,7 +134,7 @@ id -u 'it'"'"'s $HOME; a b' >/dev/null 2>&1 || echo missing
 leased-keys: at most 62.097152 s, 8388608 bytes, exit codes 0
 shown: list the leased keys of /var/lib/etcd/member/snap/db with perl
 LC_ALL=C perl -e '… leased-keys.pl
-' -- /var/lib/etcd/member/snap/db 4096 32 67108864 2>/dev/null || true
+' -- /var/lib/etcd/member/snap/db 32 67108864 2>/dev/null || true
 
 === listen
 peer-listen: at most 28.0 s, 8388608 bytes, exit codes 0

@@ -20,14 +20,14 @@ docker_pid() {
 docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
 crio_etcd_ids() {
-cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
 }
 docker_etcd_ids() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
 }
 FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-FR_STAYS_UP=2
+FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
 manifest_id() {
 { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32
@@ -37,7 +37,9 @@ for directory in "$manifests" "$fenced_dir"; do
 sync -f "$directory" 2>/dev/null || { dirname "$directory"; find -H "$directory" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 done
 }
-FR_KUBELET=kubelet-to-start FR_GRACE=30 FR_TAKE_OVER=6 FR_SLOW_START=90
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_DROP_IN_DIRS='/etc/systemd/system/kubelet.service.d /run/systemd/system/kubelet.service.d /usr/lib/systemd/system/kubelet.service.d'
+… kubelet-change.sh
+FR_KUBELET=kubelet-to-start FR_GRACE=30 FR_TAKE_OVER=6 FR_SLOW_STOP=55 FR_SLOW_START=90 FR_WAITING=waiting
 … pod-changes.sh
 engine_responds
 find_manifest 1f
@@ -83,10 +85,10 @@ docker_pid() {
 docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
 crio_etcd_ids() {
-cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
 }
 docker_etcd_ids() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
 }
 FR_OWN=kubelet FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-exec.sh
@@ -96,9 +98,9 @@ etcdctl
 it's $HOME; a b
 
 === let_start
-restart-policy: at most 120.0 s, 8388608 bytes, exit codes 0
+restart-policy: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 if [ ! -e "$manifests"/etcd.yaml ]; then
   remove_temporary etcd
   sed -i '/^ *fleetrecover.role: joining$/s/joining/member/' "$fenced_dir"/etcd.yaml
@@ -114,7 +116,7 @@ undo: -
 fence: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests.fleetrecover/etcd.yaml   (and on Docker, or if etcd runs on: systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)
 set -eu
-# the first 39 lines are those of fence
+# the first 41 lines are those of fence
 target="$fenced_dir"/etcd.yaml
 mkdir -p "$fenced_dir"
 if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi
@@ -143,14 +145,14 @@ docker_pid() {
 docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
 crio_etcd_ids() {
-cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
 }
 docker_etcd_ids() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
 }
 FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-FR_STAYS_UP=2
+FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
 manifest_id() {
 { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32
@@ -177,14 +179,14 @@ docker_pid() {
 docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
 crio_etcd_ids() {
-cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
 }
 docker_etcd_ids() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
 }
 FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-FR_STAYS_UP=2
+FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
 manifest_id() {
 { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32
@@ -230,10 +232,10 @@ docker_pid() {
 docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
 crio_etcd_ids() {
-cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
 }
 docker_etcd_ids() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
 }
 FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
@@ -252,7 +254,7 @@ fi
 start: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl start kubelet
 set -eu
-# the first 39 lines are those of fence
+# the first 41 lines are those of fence
 target="$manifests"/etcd.yaml
 if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 start_pod
@@ -261,7 +263,7 @@ undo: move the manifest out of the kubelet's directory again
 === offer
 offer-manifest: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 40 lines are those of place
+# the first 42 lines are those of place
 earlier_ids=$(kubelet_etcd_ids)
 if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 if kubelet_runs; then patience=3; else patience=6; fi
@@ -279,7 +281,7 @@ undo: -
 put-container-back: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl stop kubelet
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 if kubelet_runs; then systemctl stop kubelet; fi
 find_manifest 1f
 target="$manifests"/etcd.yaml
@@ -302,7 +304,7 @@ data_users=$(find_data_users) || exit 1
 === record
 record-containers: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 [ ! -s /d.keep/r1/containers.json ] || exit 0
 comma=; running=$(kubelet_etcd_pids)
 pod_state() {
@@ -333,7 +335,7 @@ undo: nothing to undo
 remove-container: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS; remove the container etcd-quarantine-r1
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 for manifest in "$manifests"/etcd-quarantine-r1.yaml "$fenced_dir"/etcd-quarantine-r1.yaml; do
   [ -e "$manifest" ] || continue
   grep -qF 'fleetrecover.run: r1' "$manifest" || exit 68
@@ -348,7 +350,7 @@ undo: the run created this container and can create it again
 === remove_kept
 remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 find_manifest 1f 2>/dev/null || exit 0
 [ "$manifest" = "$fenced_dir"/etcd.fleetrecover-r1.yaml ] || exit 71
 rm -f "$manifest"
@@ -357,7 +359,7 @@ undo: cannot be undone
 === remove_trials
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 for manifest in "$fenced_dir"/*.yaml; do
   if [ -e "$manifest" ] && grep -qF 'fleetrecover.run: trial-' "$manifest"; then
     file=${manifest##*/}; file=${file%.yaml}; remove_temporary "$file"; rm -f "$manifest" "$fenced_dir/$file.log"
@@ -367,9 +369,9 @@ rm -rf -- /d.keep/trial-*
 undo: only temporary copies are removed
 
 === restart
-restart: at most 120.0 s, 8388608 bytes, exit codes 0
+restart: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 if [ -e "$manifests"/etcd.yaml ]; then
   kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
   start_pod
@@ -383,7 +385,7 @@ undo: -
 run q: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: ctr run …
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 if [ "$engine" = Docker ]; then puller=docker; else puller=crictl; fi
 has_image etcd:1 || { echo 'the image etcd:1 is not on this node any more:' "$puller" 'pull etcd:1' >&2; exit 1; }
 mkdir -p "$fenced_dir"
@@ -441,10 +443,11 @@ undo: -
 
 === restart_dependents
 start-neighbours: at most 120.0 s, 8388608 bytes, exit codes 0
-shown: kill THEIR-PROCESSES   (of kube-apiserver, it's $HOME; a b); systemctl restart kubelet
+shown: kill THEIR-PROCESSES   (of kube-apiserver, it's $HOME; a b; the kubelet is then restarted, unless it has changed)
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 set -- kube-apiserver 'it'"'"'s $HOME; a b'
+… static-containers.sh
 FR_SHORT_GRACE=2
 … pod-restart-dependents.sh
 undo: -
@@ -452,7 +455,7 @@ undo: -
 === start
 start: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 if [ -e "$manifests"/etcd.yaml ]; then start_pod; exit 0; fi
 if running_containers | cut -d' ' -f1 | grep -qxF etcd; then exit 0; fi
 start_temporary etcd
@@ -462,7 +465,7 @@ undo: -
 stop: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS   (of the container etcd)
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 [ ! -e "$manifests"/etcd.yaml ]
 stop_container etcd
 undo: -
@@ -488,7 +491,7 @@ fi
 === write_manifest
 run etcd: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 38 lines are those of fence
+# the first 40 lines are those of fence
 mkdir -p "$fenced_dir" "$manifests"
 target="$manifests"/etcd.yaml
 [ ! -e "$target" ] || exit 68

@@ -179,7 +179,7 @@ manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.ya
 manifests=${manifests:-/etc/kubernetes/manifests}
 manifests=${manifests%/}
 fenced_dir=$manifests.fleetrecover
-FR_STAYS_UP=2
+FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
 FR_NEW_KUBELET=60
 … restart-delay.sh
@@ -202,7 +202,7 @@ manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.ya
 manifests=${manifests:-/etc/kubernetes/manifests}
 manifests=${manifests%/}
 fenced_dir=$manifests.fleetrecover
-FR_STAYS_UP=2
+FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
 FR_NEW_KUBELET=60
 … restart-delay.sh
@@ -210,57 +210,117 @@ list_delayed kube-apiserver kube-controller-manager kube-scheduler
 
 === start_delayed
 start-delayed: at most 90.0 s, 8388608 bytes, exit codes 0
-shown: systemctl restart kubelet   (on RKE: docker restart NAME)
 set -eu
 umask 077
-host_process() {
-  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
-    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
-  done
-}
-is_restarting() {
-[ -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] && [ "$(timeout 5 docker inspect --type container -f '{{.State.Restarting}}' "$1" 2>/dev/null)" = true ]
-}
+docker restart kube-apiserver kube-controller-manager kube-scheduler >/dev/null
+undo: -
+
+=== kubelet_change
+kubelet-change: at most 20.0 s, 65536 bytes, exit codes 0
+shown: compare the kubelet's program, its settings and the host's swap with its process
+FR_STAYS_UP=2 FR_LOST=81
+… kubelet.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_DROP_IN_DIRS='/etc/systemd/system/kubelet.service.d /run/systemd/system/kubelet.service.d /usr/lib/systemd/system/kubelet.service.d'
+… kubelet-change.sh
+list_kubelet_changes
+
+=== pod_containers
+pod-containers: at most 40.0 s, 65536 bytes, exit codes 0
+shown: list the containers of the static pod kube-apiserver
 manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
 manifests=${manifests:-/etc/kubernetes/manifests}
 manifests=${manifests%/}
 fenced_dir=$manifests.fleetrecover
-FR_STAYS_UP=2
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
+crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
+}
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
+}
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
+}
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
+}
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
+}
+FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+… pod-engine.sh
+FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
-FR_NEW_KUBELET=60
-… restart-delay.sh
+… static-containers.sh
+engine_responds || exit 1
+static_ids kube-apiserver
+[ -z "$(static_pids kube-apiserver)" ] || echo running
 
-start_delayed kube-apiserver kube-controller-manager kube-scheduler
+=== restart_kubelet
+restart-kubelet: at most 90.0 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+FR_STAYS_UP=2 FR_LOST=81
+… kubelet.sh
+
+if kubelet_runs; then restart_kubelet; fi
+undo: -
+
+=== restart_kubelet for etcd
+restart-kubelet: at most 90.0 s, 8388608 bytes, exit codes 0
+shown: kill -KILL ITS-PROCESS   (of the static pod kube-apiserver); systemctl restart kubelet
+set -eu
+umask 077
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
+crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
+}
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
+}
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
+}
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
+}
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
+}
+FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+… pod-engine.sh
+FR_STAYS_UP=2 FR_LOST=81
+… kubelet.sh
+… static-containers.sh
+
+engine_responds
+[ -z "$(kubelet_etcd_pids)" ] || exit 0
+if [ -f "$manifests/kube-apiserver.yaml" ] && kubelet_runs; then
+  for pid in $(static_pids kube-apiserver); do
+    is_younger_than 15 "/proc/$pid" || kill -KILL "$pid" || [ ! -d "/proc/$pid" ]
+  done
+fi
+restart_kubelet
 undo: -
 
 === end_api_server
 end-api-server: at most 90.0 s, 8388608 bytes, exit codes 0
-shown: kill -KILL $(pgrep -x kube-apiserver); systemctl restart kubelet
+shown: kill -KILL ITS-PROCESS   (of the static pod kube-apiserver)
 set -eu
-umask 077
-host_process() {
-  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
-    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
-  done
-}
-is_restarting() {
-[ -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] && [ "$(timeout 5 docker inspect --type container -f '{{.State.Restarting}}' "$1" 2>/dev/null)" = true ]
-}
-manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
-manifests=${manifests:-/etc/kubernetes/manifests}
-manifests=${manifests%/}
-fenced_dir=$manifests.fleetrecover
-FR_STAYS_UP=2
-… kubelet.sh
-FR_NEW_KUBELET=60
-… restart-delay.sh
-
+# the first 29 lines are those of restart_kubelet for etcd
 if [ -f "$manifests/kube-apiserver.yaml" ] && kubelet_runs; then
-  server=$(host_process kube-apiserver)
-  if is_younger_than 15 "$server"; then server=; fi
-  [ -z "$server" ] || kill -KILL "${server#/proc/}" || [ ! -d "$server" ]
+  for pid in $(static_pids kube-apiserver); do
+    is_younger_than 15 "/proc/$pid" || kill -KILL "$pid" || [ ! -d "/proc/$pid" ]
+  done
 fi
-restart_kubelet
 undo: -
 
 === controller_manager

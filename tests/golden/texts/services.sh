@@ -8,6 +8,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=$(instance_named etcd); unit=${instance%%+*}
@@ -26,6 +31,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=$(instance_named etcd); unit=${instance%%+*}
@@ -44,6 +54,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=$(instance_named etcd)
@@ -65,6 +80,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=$(instance_named etcd)
@@ -83,6 +103,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=$(instance_named etcd)
@@ -102,6 +127,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=etcd.service+1f unit=etcd.service
@@ -121,6 +151,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 [ -z "$(instance_named etcd-q)" ] || exit 68
@@ -146,6 +181,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 [ -z "$(instance_named etcd)" ] || exit 68
@@ -234,6 +274,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 [ ! -s /d.keep/r1/containers.json ] || exit 0
@@ -258,6 +303,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=$(instance_named etcd-q)
@@ -276,6 +326,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=etcd.service+1f
@@ -296,6 +351,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 for record in "$records"/*+*; do
@@ -314,6 +374,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 rename_instance etcd.service etcd
@@ -328,10 +393,17 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 systemctl start -- kube-apiserver.service
 systemctl start -- x.service
+start_dependents kube-apiserver.service
+start_dependents x.service
 undo: they are stopped again
 
 === start_own
@@ -344,6 +416,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=etcd.service+1f
@@ -362,6 +439,11 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 instance=etcd.service+1f
@@ -389,12 +471,18 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 touch /d.keep/r1/stopped
 for service in kube-apiserver x; do
   case $(unit_property "$service.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac
   grep -qxF "$service" /d.keep/r1/stopped || { echo "$service" >>/d.keep/r1/stopped; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; }
+  record_dependents "$service.service"
   systemctl stop -- "$service.service"
 done
 undo: systemctl start kube-apiserver x

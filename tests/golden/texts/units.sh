@@ -49,6 +49,13 @@ if [ "$was" = active ] && true; then
     echo started ;;
   esac
 fi
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
+
+settle_dependents etcd.service
 rm -f /etc/systemd/system/etcd.service.d/50-fleetrecover.conf
 rmdir /etc/systemd/system/etcd.service.d /d.keep/r1 2>/dev/null || true
 systemctl daemon-reload
@@ -71,6 +78,13 @@ if [ "$was" = active ] && docker inspect --type container etcd >/dev/null 2>&1; 
     echo started ;;
   esac
 fi
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
+
+settle_dependents etcd.service
 rm -f /etc/systemd/system/etcd.service.d/50-fleetrecover.conf
 rmdir /etc/systemd/system/etcd.service.d /d.keep/r1 2>/dev/null || true
 systemctl daemon-reload
@@ -83,6 +97,13 @@ set -eu
 export LC_ALL=C
 systemctl show -p DropInPaths -- etcd.service | grep -qF /etc/systemd/system/etcd.service.d/50-fleetrecover.conf || exit 76
 [ -e /d.keep/r1/fenced ] || exit 76
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
+
+record_dependents etcd.service
 systemctl stop -- etcd.service
 case $(systemctl show -p ActiveState -- etcd.service | sed 's/^ActiveState=//') in inactive|failed) ;; *) exit 78 ;; esac
 n=0
@@ -100,6 +121,13 @@ set -eu
 export LC_ALL=C
 systemctl show -p DropInPaths -- etcd.service | grep -qF /etc/systemd/system/etcd.service.d/50-fleetrecover.conf || exit 76
 [ -e /d.keep/r1/fenced ] || exit 76
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
+
+record_dependents etcd.service
 if said=$(docker inspect --type container -f '{{.Name}}' c0 2>/dev/null); then
   if [ "${said#/}" != etcd.kept0 ] && ! said=$(docker rename c0 etcd.kept0 2>&1); then
     case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac
@@ -125,6 +153,13 @@ set -eu
 export LC_ALL=C
 systemctl show -p DropInPaths -- etcd.service | grep -qF /etc/systemd/system/etcd.service.d/50-fleetrecover.conf || exit 76
 [ -e /d.keep/r1/fenced ] || exit 76
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
+
+record_dependents etcd.service
 if said=$(docker inspect --type container -f '{{.Name}}' c0 2>/dev/null); then
   if [ "${said#/}" != etcd.kept0 ] && ! said=$(docker rename c0 etcd.kept0 2>&1); then
     case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac
