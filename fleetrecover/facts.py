@@ -144,7 +144,6 @@ class Container:
 
     @property
     def is_removed_on_stop(self) -> bool:
-        """Whether the container is removed when it stops, as with `--rm`."""
         return self.spec is not None and self.spec.auto_remove
 
     @property
@@ -260,7 +259,6 @@ class EtcdStatus:
 
     @property
     def is_leader(self) -> bool:
-        """Whether this member is the leader."""
         return self.leader_id == self.member_id != 0
 
 
@@ -447,7 +445,6 @@ class RunDir:
 
     @property
     def is_closed(self) -> bool:
-        """Whether the run is over on the node."""
         return self.finished or self.undone
 
     @property
@@ -467,7 +464,6 @@ class RunDir:
 
     @property
     def has_moved_data(self) -> bool:
-        """Whether the run has moved or copied data on the node."""
         return self.original or self.has_pending_copy or self.proof is not None
 
 
@@ -846,7 +842,6 @@ class NodeFacts:
 
     @property
     def name(self) -> str:
-        """The host's name in the inventory."""
         return self.host.name
 
     @property
@@ -895,7 +890,6 @@ class NodeFacts:
         return self.cli_problem is not None and self.cli_problem.kind in (TOO_SLOW, TOO_LARGE)
 
     def run_dir(self, run: str) -> RunDir | None:
-        """Return the directory of that run, if the node has one."""
         return next((run_dir for run_dir in self.run_dirs if run_dir.run == run), None)
 
     def open_run_dirs(self) -> Iterator[RunDir]:
@@ -949,7 +943,6 @@ class NodeFacts:
         return container.is_running or ran or any(policy not in ("no", "") for policy in policies)
 
     def find_container(self, name: str) -> Container | None:
-        """Return the container with exactly that name."""
         return next((c for c in self.containers if c.name == name), None)
 
 

@@ -162,7 +162,6 @@ class Driver:
         return self.run_and_record_step(step, self.clock(), lambda: self.call_step_handler(step))
 
     def report_step_start(self, step: s.Step) -> None:
-        """Report the start of a step, and write it to the journal."""
         self.events.step_begins(step)
         self.journal.write("intent", step=step.code, node=step.node)
 
@@ -240,15 +239,12 @@ class Driver:
         return self._ctl
 
     def runtime_for(self, node: str) -> Runtime:
-        """Return the runtime of that node."""
         return runtime_of(self.survey.fleet, node)
 
     def etcd_container_name(self, node: str) -> str:
-        """Return the name of the node's own etcd container."""
         return own_instance_name(self.survey, self.survey.node(node))
 
     def host(self, name: str) -> Host:
-        """Return the host of that name."""
         return self.survey.fleet.host(name)
 
     def reader(self, name: str, *, waits: bool = True) -> NodeReader:
@@ -349,7 +345,6 @@ class Driver:
             return read_remote_log(self.reader(leader), files, self.cache.bookmark(leader)).configuration_at_end.members
 
     def run_paths_on(self, step: s.Step, node: str) -> RunPaths:
-        """Return this run's paths on another node."""
         facts = self.survey.node(node)
         return RunPaths.from_data_dir(facts.data, step.paths.run) if facts.data else step.paths
 
@@ -600,7 +595,6 @@ def _failed_script_advice(step: s.Step, exit_code: int, output: str) -> str | No
 
 
 def find_member_with_peer_url(members: Sequence[Member], peer_urls: Sequence[str]) -> Member | None:
-    """Return the member that has one of these peer URLs."""
     return next((member for member in members if set(member.peer_urls) & set(peer_urls)), None)
 
 

@@ -17,7 +17,6 @@ from fleetrecover.language import _
 
 
 def restore_original_container(driver: Driver, step: s.PutContainerBack) -> str | None:
-    """Restore the original container."""
     if step.ends_api_servers_on:
         link_wal_dir(driver, step)
         hand_to_kubelet(driver, step)
@@ -55,7 +54,6 @@ def await_first_member_start(driver: Driver, node: str, name: str) -> None:
 
 
 def start_stopped_dependents(driver: Driver, step: s.StartStopped) -> str:
-    """Start the containers that the run stopped."""
     stopped = driver.run_probe(step.node, read_restore_progress(step.paths)).stopped
     names = [name for name in step.names if name in stopped]
     if names:

@@ -62,7 +62,6 @@ class Observed:
 
     @property
     def findings(self) -> tuple[Finding, ...]:
-        """The findings of `diagnose`."""
         return self.conclusion.diagnosis.findings
 
 

@@ -40,7 +40,6 @@ if TYPE_CHECKING:
 
 
 def print_message(text: str) -> None:
-    """Print a message to stderr."""
     from fleetrecover.report.tables import print_wrapped
 
     print_wrapped(settings.err, text)

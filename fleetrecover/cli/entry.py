@@ -46,7 +46,6 @@ def print_startup_line(words: list[str]) -> bool:
 
 
 def main() -> None:
-    """Run the program."""
     greeted = print_startup_line(sys.argv[1:])
     tune_garbage_collector()
     from fleetrecover.cli.root import main as program

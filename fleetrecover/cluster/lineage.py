@@ -48,7 +48,6 @@ class BackupLead:
 
     @property
     def count_with_unit(self) -> str:
-        """The count with its unit, for a message."""
         if self.revisions:
             return ngettext("{number} revision", "{number} revisions", self.count, number=self.count)
         return ngettext("{number} log entry", "{number} log entries", self.count, number=self.count)
@@ -718,7 +717,6 @@ def _count_entries_since_backup(members: Sequence[NodeFacts], run_dir: RunDir) -
 
 
 def _has_run_replaced_data(nodes: Iterable[NodeFacts], run: str) -> bool:
-    """Return whether the run has replaced the data of any of these nodes."""
     return any(run_dir.original or run_dir.no_data for node in nodes if (run_dir := node.run_dir(run)) is not None)
 
 

@@ -98,7 +98,6 @@ class Action:
         return cls(Command(name, script, timeout=timeout, shown=shown or "\n".join(brief)), undo, ends_alone)
 
     def with_outline(self, *commands: str) -> Action:
-        """Return a copy with this outline."""
         return replace(self, outline=commands)
 
     def with_progress_path(self, path: str, size: int) -> Action:

@@ -225,7 +225,6 @@ def _controller_manager_script(*lines: str) -> str:
 
 
 def read_controller_manager_state() -> Probe[ControllerManager]:
-    """Read the state of this host's controller manager."""
     script = _controller_manager_script(
         "is_stopped || echo running",
         '[ -z "$(supervisor)" ] || [ ! -w "${FR_MARK%/*}" ] || echo pausable',

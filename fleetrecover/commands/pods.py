@@ -122,7 +122,6 @@ def manifest_file_name(name: str) -> str:
 
 
 def manifest_name_of_file(file: str) -> str:
-    """Return the name of the manifest in `file`."""
     return file.removesuffix(".yaml")
 
 
@@ -507,7 +506,6 @@ def restart_dependents(names: Sequence[str]) -> Action:
 
 
 def start_pod(name: str) -> Action:
-    """Start a stopped container."""
     return _build_start_action(
         "start",
         [

@@ -56,7 +56,6 @@ class Machine:
 
 
 def read_machine_identity() -> Probe[Machine]:
-    """Read the node's name, identity and clock."""
     script = (
         'say() { x=; [ ! -r "$2" ] || read -r x < "$2" || :; printf \'%s\\n\' "$1=$x"; }\n'
         "say hostname /proc/sys/kernel/hostname\nsay machine /etc/machine-id\nsay boot /proc/sys/kernel/random/boot_id\n"

@@ -168,7 +168,6 @@ def refuse_open_data_files(data: str, wal: str) -> list[str]:
 
 
 def read_dependent_services(names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-    """Read the state of the named services that exist on the host."""
     listed = " ".join(map(quote, names))
     script = f"""{LIBRARY}
 for service in {listed}; do

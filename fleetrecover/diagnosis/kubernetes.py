@@ -239,7 +239,6 @@ def _may_use_this_cluster(survey: Survey, host: str, server: ApiServer, members:
 
 
 def _does_url_reach_member(survey: Survey, client_node: NodeFacts, url: str, member: LiveMember) -> bool:
-    """Whether a URL, used on the host `client_node`, reaches the member."""
     home = next((node for node in survey.healthy_nodes if node.status and node.status.member_id == member.id), None)
     hosts = {host_of_url(each) for each in (*member.client_urls, *member.peer_urls)} - LOOPBACK
     if home is not None:

@@ -97,7 +97,6 @@ class Verification:
 
 
 def run_verification_checks(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verification:
-    """Run every check on a fresh survey."""
     checks = [
         _check_membership(survey, expected),
         _check_members_at_peer_urls(survey),

@@ -38,7 +38,6 @@ def mask_script_passwords(script: str) -> str:
 
 
 def mask_and_collect_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, _SecretMasker]:
-    """Return the spec with its secrets masked, and the masker, which has collected them."""
     cover = _SecretMasker()
     shown = cover.mask_container(spec)
     # A password can appear in a field before the one that shows it to be a password.

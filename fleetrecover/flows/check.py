@@ -295,7 +295,6 @@ def _check_inventory(
 
 
 def summarize_report_as_row(inventory: str, report: CheckReport) -> ClusterRow:
-    """Summarize a report as a row."""
     found = report.findings
     first = next((each.message for each in found if each.severity.value != "info"), "")
     return ClusterRow(

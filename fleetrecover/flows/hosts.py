@@ -21,7 +21,6 @@ def resolve_ssh_targets(fleet: Fleet, settings: TargetResolver | None = None) ->
 
 
 def ssh_settings_document(fleet: Fleet, host_targets: Sequence[tuple[Host, Target]]) -> dict[str, Any]:
-    """Return the JSON of `hosts --json`."""
     return {
         "schema": 1,
         "cluster": fleet.cluster,

@@ -61,14 +61,10 @@ class Environment(Protocol):
         ...
 
     @property
-    def transport(self) -> Transport:
-        """The transport to the hosts."""
-        ...
+    def transport(self) -> Transport: ...
 
     @property
-    def events(self) -> Events:
-        """The receiver of progress events."""
-        ...
+    def events(self) -> Events: ...
 
     @property
     def sleep(self) -> Callable[[float], None]:
@@ -147,7 +143,6 @@ class Flow(ABC, Generic[P, R]):
         return result
 
     def survey_after_stop(self, env: Environment) -> FinalState:
-        """Survey the nodes after the run has stopped."""
         return FinalState(survey=take_survey(env.fleet, env.transport, logs=False))
 
 

@@ -227,7 +227,6 @@ def _quote_name_for_note(name: str) -> str:
 
 
 def reserve_unique_name(name: str, taken: set[str]) -> str:
-    """Return an unused safe name, and reserve it."""
     base = found = sanitize_name(name)
     count = 2
     while found in taken:

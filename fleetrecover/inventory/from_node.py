@@ -259,7 +259,6 @@ def _names_and_addresses(members: Iterable[tuple[str, Sequence[str]]]) -> list[t
 
 
 def _is_own_address(node: NodeFacts, address: str) -> bool:
-    """Whether a peer address is that node's own."""
     own = {node.host.address, node.hostname, *_THIS_HOST}
     for container in node.containers:
         own |= {host_of_url(url) for url in container.peer_urls}

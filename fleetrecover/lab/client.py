@@ -104,7 +104,6 @@ class Client:
         self._timeout = timeout
 
     def connect(self, host: str, timeout: float | None = None) -> Connection:
-        """Return a new connection to a member."""
         return Connection(self.members[host], self._context, timeout or self._timeout, self.ports.get(host, PORT))
 
     def put(self, key: str, value: str, host: str | None = None) -> int:
@@ -123,7 +122,6 @@ class Client:
         self._post_request(host, "/kv/deleterange", _build_prefix_range(prefix))
 
     def revision(self, host: str | None = None) -> int:
-        """Return the cluster's revision."""
         return int(self._post_request(host, "/kv/range", {"key": encode_base64("x")})["header"]["revision"])
 
     def compact(self, host: str | None = None) -> None:
@@ -249,7 +247,6 @@ class Writer:
         self.stop()
 
     def start(self) -> None:
-        """Begin writing."""
         for thread in self._threads:
             thread.start()
 
@@ -321,12 +318,10 @@ def make_test_value(key: str, size: int) -> str:
 
 
 def encode_base64(text: str) -> str:
-    """Encode text as base64 for etcd's gateway."""
     return base64.b64encode(text.encode()).decode()
 
 
 def decode_base64(text: str) -> str:
-    """Undo `encode_base64`."""
     return base64.b64decode(text).decode("utf-8", "replace")
 
 

@@ -54,7 +54,6 @@ exec crun "$@"
 
 
 def find_crio_programs() -> dict[str, Path]:
-    """Those of PROGRAMS that are there."""
     named = os.environ.get("FLEETRECOVER_LAB_CRIO")
     found = {name: Path(named, name) for name in PROGRAMS} if named else {}
     return {name: path for name, path in found.items() if path.is_file()}

@@ -71,7 +71,6 @@ WantedBy=lab.target
 
 
 def kubeadm_etcd_image_name(version: str) -> str:
-    """As kubeadm names the image."""
     return f"registry.k8s.io/etcd:{version.partition('+')[0]}-0"
 
 

@@ -292,7 +292,6 @@ def wait_for_loop_detach(directory: Path, timeout: float = 5.0) -> None:
 
 
 def link_exists(name: str) -> bool:
-    """Whether this network namespace has the link."""
     return Path("/sys/class/net", name).exists()
 
 

@@ -178,7 +178,6 @@ class Units:
 
 
 def unit_planner_for(ctx: PlanContext) -> Units:
-    """Return the unit planner for a context."""
     return Units(
         ctx.survey, ctx.run, lambda node: (ctx.run_paths(node), ctx.data_dir(node)), stays_available=ctx.stays_available
     )

@@ -82,7 +82,6 @@ class Journal:
         os.fsync(self._fd)  # outside the lock, so that the lanes of all nodes share one flush
 
     def close(self) -> None:
-        """Close the file."""
         with self._lock:
             if self._fd >= 0:
                 os.close(self._fd)
@@ -188,7 +187,6 @@ def _int_at_path(document: Any, *keys: str) -> int:
 
 
 def runs_document(runs: Iterable[PastRun]) -> dict[str, Any]:
-    """Return the document of `runs --json`."""
     names = ("run", "cluster", "command", "started", "ended", "outcome", "survivor")
     return {"schema": 1, "runs": [{name: getattr(run, name) for name in names} for run in runs]}
 
@@ -225,7 +223,6 @@ def _read_first_run_id(journal: Path) -> str:
 
 
 def summarize_journal(path: Path) -> PastRun:
-    """Summarize a journal as one row."""
     events = read_events(path)
     begun: Mapping[str, Any] = next((event for event in events if event.get("event") == "begin"), {})
     ended: Mapping[str, Any] = next((event for event in reversed(events) if event.get("event") == "end"), {})

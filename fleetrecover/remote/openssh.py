@@ -339,7 +339,6 @@ class _Master:
 
     @property
     def is_alive(self) -> bool:
-        """Whether the connection is there."""
         return self._process is not None and self._process.poll() is None and self._socket.exists()
 
     @property
@@ -380,7 +379,6 @@ class _Master:
             self._idle.append((shell, wire))
 
     def close_idle_sessions(self) -> None:
-        """End the idle sessions."""
         with self._count:
             idle, self._idle = self._idle, []
         for __, wire in idle:

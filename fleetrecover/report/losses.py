@@ -88,7 +88,6 @@ def _backed_up_loss_rows(losses: Document) -> list[tuple[str, str]]:
 
 
 def print_lost_objects(out: Console, losses: Document | None) -> None:
-    """Print every object by name."""
     if losses and losses["groups"]:
         _print_object_rows(out, format_losses_heading(losses), lost_object_rows(losses))
 
@@ -212,7 +211,6 @@ def leased_key_warning_rows(leased: LeasedKeys | None) -> list[tuple[str, str]]:
 
 
 def print_leased_keys(out: Console, leased: LeasedKeys | None) -> None:
-    """Print the leased keys by name."""
     if leased is not None and leased.keys:
         print_wrapped(
             out,

@@ -192,7 +192,6 @@ def snapshot_file_document(file: SnapshotCopy) -> dict[str, Any]:
 
 
 def snapshot_row_document(row: SnapshotRow) -> dict[str, Any]:
-    """Return a catalogue row as JSON."""
     first = row.first_copy
     return {
         "names": list(row.names),
@@ -232,7 +231,6 @@ def catalogue_document(cluster: str, catalogue: Catalogue) -> dict[str, Any]:
 
 
 def print_save_result(out: Console, saved: SavedSnapshot) -> None:
-    """Print the result of `snapshot save`."""
     keys = _("an unknown number of keys") if saved.content.keys is None else pluralize(saved.content.keys, "key")
     print_wrapped(
         out,
@@ -271,7 +269,6 @@ def print_save_result(out: Console, saved: SavedSnapshot) -> None:
 
 
 def save_result_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
-    """Return the document of `snapshot save --json`."""
     return {
         "schema": SCHEMA,
         "cluster": cluster,
@@ -302,7 +299,6 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
 
 
 def restore_dry_run_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:
-    """Return the document of `snapshot restore --dry-run --json`."""
     chosen = plan.chosen
     return {
         "schema": SCHEMA,
@@ -350,7 +346,6 @@ def print_restore_result(out: Console, report: RestoreReport, *, verbose: bool =
 
 
 def restore_result_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
-    """Return the document of `snapshot restore --json`."""
     trial = report.trial
     return {
         "schema": SCHEMA,
@@ -398,7 +393,6 @@ _SCHEDULE = (
 
 
 def print_schedule(out: Console, rows: Sequence[ScheduleRow]) -> None:
-    """Print each node's schedule as a row."""
     print_table(out, _SCHEDULE, [_build_schedule_row(row) for row in rows])
 
 
@@ -486,7 +480,6 @@ def print_snapshots_to_prune(out: Console, rows: Sequence[SnapshotRow], word: st
 
 
 def print_prune_result(out: Console, pruning: Pruning) -> None:
-    """Print the result of a prune."""
     files = sum(len(row.files) for row in pruning.rows)
     line = (
         _(
@@ -503,7 +496,6 @@ def print_prune_result(out: Console, pruning: Pruning) -> None:
 
 
 def prune_result_document(cluster: str, pruning: Pruning) -> dict[str, Any]:
-    """Return the document of `snapshot prune --json`."""
     return {
         "schema": SCHEMA,
         "cluster": cluster,

@@ -37,7 +37,6 @@ def stop_instance_command(manual_commands: ManualCommands, name: str, *, disable
 
 
 def start_instance_command(manual_commands: ManualCommands, name: str) -> str:
-    """Start a stopped instance."""
     return manual_commands.start(name)
 
 
@@ -47,7 +46,6 @@ def set_autostart(manual_commands: ManualCommands, name: str, *, on: bool) -> st
 
 
 def rename_instances_command(manual_commands: ManualCommands, *names: tuple[str, str]) -> str:
-    """Rename instances, in this order."""
     return _chain_commands(*(manual_commands.rename(old, new) for old, new in names))
 
 
@@ -74,12 +72,10 @@ def remove_instance_command(manual_commands: ManualCommands, name: str, *, has_a
 
 
 def copy_out(manual_commands: ManualCommands, name: str, path: str, to: str) -> str:
-    """Copy a directory out of an instance."""
     return manual_commands.copy_out(name, path, to)
 
 
 def pull_image(manual_commands: ManualCommands, image: str) -> str:
-    """Pull an image."""
     return manual_commands.get_image(image)
 
 
@@ -124,7 +120,6 @@ def mount(point: str) -> str:
 
 
 def unmount(point: str) -> str:
-    """Unmount a filesystem."""
     return join(("umount", point))
 
 
@@ -156,7 +151,6 @@ def update_peer_urls_command(
 
 
 def cancel_downgrade(manual_commands: ManualCommands, instance: Container | None) -> str:
-    """Cancel a downgrade."""
     return _format_etcdctl_command(manual_commands, instance, "downgrade cancel")
 
 

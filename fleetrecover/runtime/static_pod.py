@@ -85,7 +85,6 @@ class PodManualCommands:
         return f"mv {quote(_ASIDE + pods.manifest_file_name(name))} {_IN}"
 
     def rename(self, name: str, to: str) -> str:
-        """Return the command that renames a manifest."""
         return f"mv {quote(_IN + pods.manifest_file_name(name))} {quote(_IN + pods.manifest_file_name(to))}"
 
     def remove(self, name: str) -> str:
@@ -148,7 +147,6 @@ class PodManualCommands:
         return " ".join((enter, "etcdctl", *given, words))
 
     def get_image(self, image: str) -> str:
-        """Return the command that pulls an image."""
         return join(("docker" if self.on_docker else "crictl", "pull", image))
 
     def definition(self) -> str:
@@ -169,7 +167,6 @@ class StaticPods(ContainerDefinitions):
 
     @property
     def manual_commands(self) -> PodManualCommands:
-        """The commands to suggest to the operator."""
         return PodManualCommands()
 
     def cannot_fence(self, version: str) -> str:
@@ -218,7 +215,6 @@ class StaticPods(ContainerDefinitions):
         return tuple(pods.manifest_name_of_file(row["file"]) for row in listed.rows if _find_etcd_in_row(row))
 
     def defined(self, name: str, read: Read) -> Defined | None:
-        """Return the definition in the named manifest."""
         rows = [row for row in read(pods.list_manifests()) if pods.manifest_name_of_file(row["file"]) == name]
         if not rows:
             return None
@@ -229,7 +225,6 @@ class StaticPods(ContainerDefinitions):
         return ()
 
     def state(self, name: str) -> Probe[InstanceState | None]:
-        """Probe an instance's current state."""
         probe = pods.list_manifests(name)
 
         def parse(result: Result) -> InstanceState | None:
@@ -257,7 +252,6 @@ class StaticPods(ContainerDefinitions):
         return join(self.exec(name, environment, words))
 
     def etcdctl(self, instance: Container) -> Etcdctl:
-        """Return the etcdctl client for an instance."""
         name = instance.name if instance.labels.get(ROLE_LABEL) in _OURS else pods.OWN
         return Etcdctl(self, name, instance.endpoint, instance.tls)
 
@@ -314,7 +308,6 @@ class StaticPods(ContainerDefinitions):
         return pods.activate_manifest(identity, name, start=start)
 
     def start(self, name: str) -> Action:
-        """Start a stopped instance."""
         return pods.start_pod(name)
 
     def restart(self, name: str) -> Action:
@@ -330,11 +323,9 @@ class StaticPods(ContainerDefinitions):
         return pods.remove_run_pod(name, run, grace=self.grace)
 
     def remove_kept(self, identity: str, name: str) -> Action:
-        """Remove a backup manifest."""
         return pods.remove_backup_manifest(identity, name)
 
     def remove_trials(self, backup_root: str) -> Action:
-        """Remove whatever trials have left."""
         return pods.remove_trials(backup_root, TRIAL_PREFIX)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
@@ -442,7 +433,6 @@ class StaticPods(ContainerDefinitions):
         return pods.restart_dependents(names)
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """Probe the image's restore tool."""
         return detect_restore_tool(self.cli, image)
 
     def restore_into(
@@ -480,13 +470,11 @@ class StaticPods(ContainerDefinitions):
         raise Unsupported(_("the data of that static pod is not on the node itself, so no snapshot can be saved there"))
 
     def scheduler(self) -> Probe[str]:
-        """Probe the scheduler that is available on the node."""
         return detect_scheduler()
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
-        """Return the script that takes a scheduled snapshot."""
         return build_schedule_script(
             cli=self.cli, ctl=ctl, container=name, inside=inside, on_host=on_host, paths=paths, schedule=wanted
         )
@@ -588,12 +576,10 @@ def _ctr_run_arguments(spec: ContainerSpec, name: str) -> list[str]:
 
 
 def _podman_run_arguments(spec: ContainerSpec) -> tuple[str, ...]:
-    """Return the arguments of `podman run`."""
     plain = replace(spec, annotations=())
     return build_docker_run_argv(plain, cli="podman", env_file="/dev/stdin" if spec.env else None)[2:]
 
 
 def _docker_run_arguments(spec: ContainerSpec, name: str) -> tuple[str, ...]:
-    """Return the arguments of `docker run`."""
     plain = replace(spec, name=DOCKER_PREFIX + name, annotations=())
     return build_docker_run_argv(plain, cli="docker", env_file="/dev/stdin" if spec.env else None)[2:]

@@ -81,7 +81,6 @@ class BucketStore:
         return f"{S3}{self.settings.bucket}"
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
-        """See SnapshotStore."""
         found = self._list_objects()[:newest]
         return [*map(self._inspect, found[: self.downloads]), *found[self.downloads :]]
 
@@ -124,7 +123,6 @@ class BucketStore:
         return self._fetch_object_metadata(f"{self.name}/{self._prefix}{name}") is not None
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
-        """See SnapshotStore."""
         room = min(MAX_SIZE, shutil.disk_usage(target.parent).free)
         target.touch(0o600)
         try:
@@ -136,7 +134,6 @@ class BucketStore:
         return target
 
     def sidecar(self, file: SnapshotCopy) -> bytes:
-        """See SnapshotStore."""
         url, chunks = sidecar_path(file.path), list[bytes]()
         if self._fetch_object_metadata(url) is not None:
             self._download(url, chunks.append, bounds.JSON)
@@ -180,7 +177,6 @@ class BucketStore:
         return url
 
     def remove(self, files: Sequence[SnapshotCopy]) -> None:
-        """See SnapshotStore."""
         for file in files:
             self._delete(file.path)
 

@@ -90,9 +90,7 @@ class SnapshotStore(Protocol):
         """Store a local file under its name and return its path there. A failure leaves no partial snapshot."""
         ...
 
-    def remove(self, files: Sequence[SnapshotCopy]) -> None:
-        """Delete snapshots."""
-        ...
+    def remove(self, files: Sequence[SnapshotCopy]) -> None: ...
 
 
 def is_snapshot_name(name: str) -> bool:
@@ -190,7 +188,6 @@ class LocalStore:
     directory: Path
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
-        """See SnapshotStore."""
         paths = [path for path in sorted(self.directory.iterdir()) if is_snapshot_name(path.name) and path.is_file()]
         files, inspect = list(map(_stat_local_snapshot, paths)), partial(fetch_and_inspect, self)
         if newest is None:
@@ -198,11 +195,9 @@ class LocalStore:
         return list(open_newest_snapshots(files, datetime.now(UTC), inspect, newest))
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
-        """See SnapshotStore."""
         return Path(file.path)
 
     def sidecar(self, file: SnapshotCopy) -> bytes:
-        """See SnapshotStore."""
         path = Path(sidecar_path(file.path))
         try:
             return read_bytes(path, bounds.JSON) if path.is_file() else b""
@@ -210,7 +205,6 @@ class LocalStore:
             raise StoreError(f"{path}: {error.strerror}") from error
 
     def put(self, source: Path, sha256: str) -> str:
-        """See SnapshotStore."""
         target, part = self.directory / source.name, self.directory / f".{source.name}.part"
         try:
             part.touch(0o600)
@@ -221,7 +215,6 @@ class LocalStore:
         return str(target)
 
     def remove(self, files: Sequence[SnapshotCopy]) -> None:
-        """See SnapshotStore."""
         for file in files:
             Path(file.path).unlink(missing_ok=True)
             Path(sidecar_path(file.path)).unlink(missing_ok=True)
@@ -333,7 +326,6 @@ class HostStore:
     now: datetime | None = field(default=None, kw_only=True)  # by the clock that is furthest ahead, if that is known
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
-        """See SnapshotStore."""
         directory = self.read_directory()
         if newest is not None:
             return list(self.open_newest(directory, newest))
@@ -442,7 +434,6 @@ class HostStore:
         )
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
-        """See SnapshotStore."""
         download_from_node(
             host=self.host,
             transport=self.transport,
@@ -455,12 +446,10 @@ class HostStore:
         return target
 
     def sidecar(self, file: SnapshotCopy) -> bytes:
-        """See SnapshotStore."""
         reader, path = NodeReader(self.host, self.transport), sidecar_path(file.path)
         return reader.read(read_file_head(path, bounds.JSON)) if reader.read(commands.read_file_size(path)) else b""
 
     def put(self, source: Path, sha256: str) -> str:
-        """See SnapshotStore."""
         path, size = posixpath.join(self.directory, source.name), source.stat().st_size
         upload_to_node(self.host, self.transport, commands.receive_snapshot(path, size, sha256), source, self.progress)
         if (
@@ -471,7 +460,6 @@ class HostStore:
         return path
 
     def remove(self, files: Sequence[SnapshotCopy]) -> None:
-        """See SnapshotStore."""
         paths = [path for file in files for path in (file.path, sidecar_path(file.path))]
         [result] = self.transport.batch(self.host, [commands.prune_files(paths).command])
         if not result.ok:

@@ -88,7 +88,6 @@ class ReleaseUnit(Step):
     waits: bool = True
 
     def unblock_action(self, rt: Runtime) -> Action:
-        """Return the action that unblocks the unit."""
         return rt.release_unit(self.paths, self.unit, self.name, remakes=self.remakes)
 
     def explain(self, rt: Runtime) -> Explained:

@@ -105,7 +105,6 @@ def clean_path(path: str) -> str:
 
 
 def is_path_inside(path: str, directory: str) -> bool:
-    """Return whether `path` is `directory` or is below it."""
     path, directory = clean_path(path), clean_path(directory)
     return path == directory or path.startswith(directory.rstrip("/") + "/")
 

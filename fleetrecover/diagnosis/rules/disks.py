@@ -58,7 +58,6 @@ def group_nodes_by_absent_disk(
 def build_disk_finding(
     finding_type: FindingType, disk: AbsentDisk, nodes: Sequence[NodeFacts], commands: str = ""
 ) -> Finding:
-    """Return one finding for all the `nodes` that lack this disk."""
     revision = max(Replica.from_node(node).revision or 0 for node in nodes)
     return finding_type.build_finding(
         nodes[0].name if len(nodes) == 1 else None,

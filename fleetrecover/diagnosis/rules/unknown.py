@@ -43,7 +43,6 @@ def missing_host_program_findings(survey: Survey, need: Need = Need.REQUIRED) ->
 
 
 def _would_use_program(survey: Survey, node: NodeFacts, program: str) -> bool:
-    """Return whether this host has a use for the program."""
     if program == "nc":
         return "bash" in node.missing_programs
     if program in ("chcon", "restorecon"):

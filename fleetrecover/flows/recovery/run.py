@@ -282,7 +282,6 @@ class RecoveryRun:
         return plan.method is not None and plan.method.name == RESEED and (has_learner or bool(plan.joins))
 
     def build_driver_for_plan(self, survey: Survey, plan: Plan) -> Driver:
-        """Return a driver for the plan that was made from this survey."""
         driver = self._build_driver(survey)
         driver.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
         if plan.remedy is Remedy.RESET:

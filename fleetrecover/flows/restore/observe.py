@@ -396,7 +396,6 @@ class RestorePlanner:
         return rewound
 
     def query_dependent_containers(self, survey: Survey) -> dict[str, tuple[str, ...]]:
-        """Return the containers that depend on etcd, by host."""
         hosts = [node.host for node in survey.nodes if node.is_accessible]
 
         def query_host_dependents(host: Any) -> Any:

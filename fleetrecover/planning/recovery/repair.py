@@ -269,7 +269,6 @@ def _order_removal_stages(
 
 
 def _removal_stage(step: RemoveMember, contact: NodeFacts) -> Stage | None:
-    """Wrap a removal in its own stage."""
     return build_stage(
         f"remove-{step.member_name}",
         _("Remove {member_name}: {reason}", member_name=step.member_name, reason=step.why),

@@ -75,7 +75,6 @@ RECORD = "record"
 
 
 def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> RestorePlan:
-    """Assemble the plan of a restore."""
     targets = select_restore_targets(ctx, job)
     cluster = restored_initial_cluster(ctx, job, targets)
     members = {name for name, __ in cluster}
@@ -246,7 +245,6 @@ def _withdraw_earlier_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) 
 
 
 def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
-    """Return the step that writes the run manifest."""
     manifest = replace(
         build_base_manifest(ctx, RESTORE, str(note["hosts"][0])), restored=build_restored_cluster_record(job, note)
     )

@@ -590,7 +590,6 @@ def _why_instances_stay_stopped(
 
 
 def run_paths_and_data_dir(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
-    """Return the run's paths on a node, and its data directory."""
     return RunPaths.from_data_dir(node.data, run), node.data.real if node.data else DEFAULT_DATA
 
 

@@ -102,7 +102,6 @@ class Resolved:
         return tuple(value for value in self.values.get(keyword, ()) if value.lower() != "none")
 
     def is_enabled(self, keyword: str) -> bool:
-        """Whether a flag is set."""
         return (self.first_value(keyword) or "no").lower() in ("yes", "true")
 
 

@@ -95,7 +95,6 @@ class Target:
 
     @property
     def timeout_factor(self) -> float:
-        """The factor for the timeouts of its commands."""
         return limits.timeout_factor_for(self.login_timeout)
 
     @property
