@@ -7,7 +7,7 @@ read" are never the same value. This module has no side effects.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Any
@@ -137,10 +137,11 @@ class Container:
     unseen: bool = False  # it runs, although the container runtime reports it as stopped
     inside: str = ""  # container path of a data or WAL directory that is not on a mounted volume
     server: Server | None = None
-    lacks_etcdctl: bool = field(default=False, kw_only=True)  # a service's is neither beside etcd nor on the PATH
-    settings_file: str = field(default="", kw_only=True)  # where a service has its URLs, or would get them, if known
-    alias: str = field(default="", kw_only=True)  # the inventory's name, if systemd resolves it to this service
-    writable_mounts: tuple[str, ...] = field(default=(), kw_only=True, compare=False)  # only if its settings are hidden
+    _: KW_ONLY
+    lacks_etcdctl: bool = False  # a service's is neither beside etcd nor on the PATH
+    settings_file: str = ""  # where a service has its URLs, or would get them, if known
+    alias: str = ""  # the inventory's name, if systemd resolves it to this service
+    writable_mounts: tuple[str, ...] = field(default=(), compare=False)  # only if its settings are hidden
 
     @property
     def is_removed_on_stop(self) -> bool:
@@ -300,7 +301,8 @@ class Proof:
     index: int = 0
     ended: int = 0
     bump: int = 0
-    last: int = field(default=0, kw_only=True)
+    _: KW_ONLY
+    last: int = 0
 
     @property
     def served_revision(self) -> int:
@@ -355,10 +357,11 @@ class RunManifest:
     bump: int | None = None
     loss_start: int | None = None
     loss_end: int | None = None
-    unverified: bool = field(default=False, kw_only=True)  # the survivor has a `database_doubt`
-    removed: tuple[str, ...] = field(default=(), kw_only=True)  # hosts whose etcd had logged its removal
-    missed: tuple[tuple[str, Proof], ...] = field(default=(), kw_only=True)  # a repair's earlier recoveries
-    undoes: str = field(default="", kw_only=True)  # the run for whose undo this one raises the revision
+    _: KW_ONLY
+    unverified: bool = False  # the survivor has a `database_doubt`
+    removed: tuple[str, ...] = ()  # hosts whose etcd had logged its removal
+    missed: tuple[tuple[str, Proof], ...] = ()  # a repair's earlier recoveries
+    undoes: str = ""  # the run for whose undo this one raises the revision
 
     def is_on_survivor(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""
@@ -389,11 +392,12 @@ class KeptData:
     written: int | None = None
     term: int | None = None
     differs: int | None = None
-    applied: int | None = field(default=None, kw_only=True)
-    unmatched: int | None = field(default=0, kw_only=True)
-    contradicted: bool = field(default=False, kw_only=True)
-    terms: tuple[TermRun, ...] = field(default=(), kw_only=True)  # of the entries that were read
-    has_v2_keys: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    applied: int | None = None
+    unmatched: int | None = 0
+    contradicted: bool = False
+    terms: tuple[TermRun, ...] = ()  # of the entries that were read
+    has_v2_keys: bool = False
 
     @property
     def has_known_position(self) -> bool:
@@ -437,11 +441,10 @@ class RunDir:
     stale: bool = False  # not marked as finished here, but has no work left: see `mark_stale_runs_finished`
     problem: str | None = None
     bumped: bool = False  # the source of a reseed, with its revision raised
-    began_stopping: bool = field(
-        default=False, kw_only=True
-    )  # it has reached the stage that stops etcd and its dependents
-    elsewhere_free: int | None = field(default=None, kw_only=True)  # bytes, while the original is in the work directory
-    elsewhere_original: int = field(default=0, kw_only=True)  # the bytes of that original
+    _: KW_ONLY
+    began_stopping: bool = False  # it has reached the stage that stops etcd and its dependents
+    elsewhere_free: int | None = None  # bytes, while the original is in the work directory
+    elsewhere_original: int = 0  # the bytes of that original
 
     @property
     def is_closed(self) -> bool:
@@ -477,10 +480,11 @@ class AbsentDisk:
     path: str
     source: str
     is_link: bool = False
-    at_boot: bool = field(default=True, kw_only=True)  # False for `noauto`, and for a mount unit that is not enabled
-    written: int | None = field(default=None, kw_only=True)  # Unix time of the last write to etcd's files below it
-    bypassed: bool = field(default=False, kw_only=True)  # it comes at boot, but etcd last ran on those files
-    attached: bool | None = field(default=None, kw_only=True)  # whether the host has its device; None if unknown
+    _: KW_ONLY
+    at_boot: bool = True  # False for `noauto`, and for a mount unit that is not enabled
+    written: int | None = None  # Unix time of the last write to etcd's files below it
+    bypassed: bool = False  # it comes at boot, but etcd last ran on those files
+    attached: bool | None = None  # whether the host has its device; None if unknown
 
 
 @dataclass(frozen=True)
@@ -518,10 +522,11 @@ class DataDir:
     unwritable: str = ""  # the first path that this user may not write to
     foreign: str = ""  # `backup_root` if it is a link or another user's; it is then not read
     no_engine: str = ""  # why a non-root login cannot act as root through the container runtime
-    absent: AbsentDisk | None = field(default=None, kw_only=True)  # the other fields then describe what lies below it
-    unused_mount: AbsentDisk | None = field(default=None, kw_only=True)  # absent too, but optional or given up
-    hiding_mount: str = field(default="", kw_only=True)  # mounted over the files that the running etcd uses
-    foreign_wal_root: str = field(default="", kw_only=True)  # the WAL's backup directory, if a link or another user's
+    _: KW_ONLY
+    absent: AbsentDisk | None = None  # the other fields then describe what lies below it
+    unused_mount: AbsentDisk | None = None  # absent too, but optional or given up
+    hiding_mount: str = ""  # mounted over the files that the running etcd uses
+    foreign_wal_root: str = ""  # the WAL's backup directory, if a link or another user's
 
     @property
     def can_reflink(self) -> bool:
@@ -571,7 +576,8 @@ class FileFault:
     path: str
     what: str
     donors: tuple[str, ...] = ()  # the other hosts that have a copy of it
-    absent: bool = field(default=False, kw_only=True)  # nothing is at the path, so a copy would overwrite nothing
+    _: KW_ONLY
+    absent: bool = False  # nothing is at the path, so a copy would overwrite nothing
 
 
 @dataclass(frozen=True)
@@ -596,7 +602,8 @@ class Certificate:
     hidden: bool = False  # the login user may not read the file, so the other fields are unknown
     ca_ended: str = ""  # when the issuing CA expired; empty if it has not
     authorities: tuple[str, ...] = ()  # a short digest of the public key of each CA in the file `ca`
-    peer_hosts: tuple[str, ...] = field(default=(), kw_only=True)  # other members check that it names one of these
+    _: KW_ONLY
+    peer_hosts: tuple[str, ...] = ()  # other members check that it names one of these
 
 
 @dataclass(frozen=True)
@@ -701,7 +708,8 @@ class Launcher:
     unit: str
     state: str
     error: str = ""
-    is_disabled: bool = field(default=False, kw_only=True)  # systemd does not start it at boot
+    _: KW_ONLY
+    is_disabled: bool = False  # systemd does not start it at boot
 
     @property
     def is_broken(self) -> bool:
@@ -735,7 +743,8 @@ class DataCheck:
     failure: str = ""
     lost_keys: tuple[tuple[str, str], ...] = field(default=(), repr=False)
     unverified: str = ""
-    is_outlier: bool = field(default=False, kw_only=True)  # the damage is that its content is not the one that is kept
+    _: KW_ONLY
+    is_outlier: bool = False  # the damage is that its content is not the one that is kept
 
 
 @dataclass(frozen=True)
@@ -745,16 +754,54 @@ class NodeFacts:
     host: Host
     reachable: bool
     problem: Problem | None = None
+    _: KW_ONLY
+
+    # --- the host ---
     hostname: str = ""
     machine: str = ""
     boot: str = ""  # the kernel's boot id, which differs for each boot and each machine
     through: str = ""  # the container CLI, if the login acts as root through it
     clock_offset: float | None = None
+    utc_offset: int = 0  # of the host's time zone, in seconds
+    addresses: tuple[str, ...] = ()  # the host's; read if etcd binds or has lost one
+    missing_programs: tuple[str, ...] = ()  # of `node_programs`; also those that fail
+    unknown: tuple[Problem, ...] = ()  # other probes that gave no value; `kind` names each
+
+    # --- its runtime and instances ---
     cli_version: str | None = None
     cli_problem: Problem | None = None
     containers: tuple[Container, ...] = ()
+    raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    unidentified: tuple[Container, ...] = ()  # may be its member; never queried or changed
+    is_secondary: bool = False  # its instance called `etcd` is another cluster's
+    taken_name: str = ""  # the instance's name, if a container that is no etcd has it
     helpers: tuple[tuple[str, str], ...] = ()  # other containers that matter: (name, state)
     images: frozenset[str] = frozenset()
+    lacks_image: bool = False  # read only for a static pod, and for a future service
+    starters: tuple[Supervisor, ...] = ()
+    starters_problem: Problem | None = None  # why the supervisors of etcd could not be listed
+    launcher: Launcher | None = None  # read only if it may be why etcd is down
+    pod_setup: PodSetup | None = None  # read only if the runtime shows no running etcd
+    missing_user: str = ""  # its service runs as this user, whom the host does not know
+    other_etcd: str = ""  # the path at which a future service finds another etcd version
+
+    # --- certificates and other files that etcd needs ---
+    certificates: tuple[Certificate, ...] = ()
+    kubeadm_certificates: tuple[Certificate, ...] = ()  # only those that have expired
+    missing_paths: tuple[str, ...] = ()  # named by its etcd, or by the one it would get
+    supplied_files: tuple[str, ...] = ()  # missing, but judged as if they were installed
+    donor: str = ""  # the host that has the `supplied_files`; empty if `--like` has them
+    # HOST:KEY of RKE's state in etcd, if that has the `supplied_files`.
+    stored_state: str = ""
+    stored_state_problem: str = ""  # why that state, which was looked for, supplies none
+
+    # --- Kubernetes ---
+    api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
+    has_plain_api_server: bool = False  # no component is a static pod or RKE's container
+    is_control_plane: bool = False  # of kubeadm; read only where etcd is a static pod
+    outdated_dependents: tuple[str, ...] = ()  # started before a certificate's renewal
+
+    # --- the data ---
     data: DataDir | None = None
     run_dirs: tuple[RunDir, ...] = field(default=(), metadata=stored_as("keeps"))
     hold: Lease | None = None
@@ -765,63 +812,40 @@ class NodeFacts:
     db: DbFacts | None = None
     db_problem: Problem | None = None
     received: tuple[int, ...] = ()  # indexes of the `*.snap.db` files received from a leader
+    signs: tuple[LastWrite, ...] = ()
+    made: float | None = None  # WAL directory's creation time by the node's clock; None if the filesystem has none
+    moved: bool = False  # the log grew during the survey: etcd is running and writing
+    check: DataCheck | None = None
+    pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
+    other_data: tuple[KeptData, ...] = ()  # databases ahead of its etcd, by file
+    data_users: tuple[DataUser, ...] = ()  # those that the fence would not stop
+
+    # --- etcd's status ---
     status: EtcdStatus | None = None
     status_problem: Problem | None = None
     members: tuple[LiveMember, ...] | None = None
     alarms: tuple[str, ...] | None = None
-    certificates: tuple[Certificate, ...] = ()
-    signs: tuple[LastWrite, ...] = ()
-    made: float | None = None  # WAL directory's creation time by the node's clock; None if the filesystem has none
-    ports: tuple[PeerPort, ...] = ()
-    starters: tuple[Supervisor, ...] = ()
-    starters_problem: Problem | None = None  # why the supervisors of etcd could not be listed
-    moved: bool = False  # the log grew during the survey: etcd is running and writing
-    raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
-    last_error: str = field(default="", kw_only=True)  # the fatal error with which its etcd has exited
-    wrapper_failed: bool = field(default=False, kw_only=True)  # that error is from k3s, RKE2 or Rancher, not from etcd
-    lost_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host lacks them
-    listen_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host has them
-    addresses: tuple[str, ...] = field(default=(), kw_only=True)  # the host's; read if etcd binds or has lost one
-    other_data: tuple[KeptData, ...] = field(default=(), kw_only=True)  # databases ahead of its etcd, by file
-    launcher: Launcher | None = field(default=None, kw_only=True)  # read only if it may be why etcd is down
-    pod_setup: PodSetup | None = field(default=None, kw_only=True)  # read only if the runtime shows no running etcd
-    runs_with_old_ca: bool = field(default=False, kw_only=True)  # its etcd is unhealthy, and older than its CA file
-    kubeadm_certificates: tuple[Certificate, ...] = field(default=(), kw_only=True)  # only those that have expired
-    is_control_plane: bool = field(default=False, kw_only=True)  # of kubeadm; read only where etcd is a static pod
-    outdated_dependents: tuple[str, ...] = field(default=(), kw_only=True)  # started before a certificate's renewal
-    missing_programs: tuple[str, ...] = field(default=(), kw_only=True)  # of `node_programs`; also those that fail
-    unknown: tuple[Problem, ...] = field(default=(), kw_only=True)  # other probes that gave no value; `kind` names each
-    utc_offset: int = field(default=0, kw_only=True)  # of the host's time zone, in seconds
-    symptoms: Symptoms | None = field(default=None, kw_only=True)  # without the stops that our runs explain
-    flush_times: FlushTimes | None = field(default=None, kw_only=True)  # read only if its log shows it to be slow
-    stoppers: tuple[str, ...] = field(default=(), kw_only=True)  # read only after repeated stops
-    foreign_files: tuple[str, ...] = field(default=(), kw_only=True)  # denied to its etcd, and owned by another user
-    api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
-    has_plain_api_server: bool = field(default=False, kw_only=True)  # no component is a static pod or RKE's container
     etcd_user: str = ""  # whom etcd takes this node's etcdctl for; read only if authentication needs it
-    missing_paths: tuple[str, ...] = field(default=(), kw_only=True)  # named by its etcd, or by the one it would get
-    supplied_files: tuple[str, ...] = field(default=(), kw_only=True)  # missing, but judged as if they were installed
-    donor: str = field(default="", kw_only=True)  # the host that has the `supplied_files`; empty if `--like` has them
-    # HOST:KEY of RKE's state in etcd, if that has the `supplied_files`.
-    stored_state: str = field(default="", kw_only=True)
-    stored_state_problem: str = field(default="", kw_only=True)  # why that state, which was looked for, supplies none
-    lacks_image: bool = field(default=False, kw_only=True)  # read only for a static pod, and for a future service
-    missing_user: str = field(default="", kw_only=True)  # its service runs as this user, whom the host does not know
-    lost_peer_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # advertised; it lacks and cannot reach them
-    exit_code: int = field(default=0, kw_only=True)  # of its last stop; read only after repeated stops
-    exit_error: str = field(default="", kw_only=True)  # the last error that it logged before that exit
-    cgroup_drivers: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)  # (file, driver), if they differ
-    removed_by: str = field(default="", kw_only=True)  # the run in this workstation's journal that removed its member
-    other_etcd: str = field(default="", kw_only=True)  # the path at which a future service finds another etcd version
-    unidentified: tuple[Container, ...] = field(default=(), kw_only=True)  # may be its member; never queried or changed
-    is_secondary: bool = field(default=False, kw_only=True)  # its instance called `etcd` is another cluster's
-    taken_name: str = field(default="", kw_only=True)  # the instance's name, if a container that is no etcd has it
-    data_users: tuple[DataUser, ...] = field(default=(), kw_only=True)  # those that the fence would not stop
+    ports: tuple[PeerPort, ...] = ()
+    listen_addresses: tuple[str, ...] = ()  # etcd listens on them; the host has them
     # The addresses that call its peer port, and that it does not call. Read if it is the only member, or rejects peers.
-    peer_callers: tuple[str, ...] | None = field(default=None, kw_only=True)
-    answering_callers: tuple[str, ...] = field(default=(), kw_only=True)  # those of them whose own peer port is open
-    check: DataCheck | None = None
-    pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
+    peer_callers: tuple[str, ...] | None = None
+    answering_callers: tuple[str, ...] = ()  # those of them whose own peer port is open
+
+    # --- causes of an outage ---
+    last_error: str = ""  # the fatal error with which its etcd has exited
+    wrapper_failed: bool = False  # that error is from k3s, RKE2 or Rancher, not from etcd
+    exit_code: int = 0  # of its last stop; read only after repeated stops
+    exit_error: str = ""  # the last error that it logged before that exit
+    symptoms: Symptoms | None = None  # without the stops that our runs explain
+    stoppers: tuple[str, ...] = ()  # read only after repeated stops
+    flush_times: FlushTimes | None = None  # read only if its log shows it to be slow
+    foreign_files: tuple[str, ...] = ()  # denied to its etcd, and owned by another user
+    lost_addresses: tuple[str, ...] = ()  # etcd listens on them; the host lacks them
+    lost_peer_addresses: tuple[str, ...] = ()  # advertised; it lacks and cannot reach them
+    runs_with_old_ca: bool = False  # its etcd is unhealthy, and older than its CA file
+    cgroup_drivers: tuple[tuple[str, str], ...] = ()  # (file, driver), if they differ
+    removed_by: str = ""  # the run in this workstation's journal that removed its member
 
     @property
     def damage(self) -> str:
@@ -978,7 +1002,8 @@ class Hashes:
     found: Mapping[str, tuple[int, int] | None]
     behind: tuple[str, ...] = ()
     then: tuple[int, int] | None = None
-    keys: Mapping[str, KeyComparison] = field(default_factory=dict, kw_only=True)
+    _: KW_ONLY
+    keys: Mapping[str, KeyComparison] = field(default_factory=dict)
 
     @property
     def are_equal(self) -> bool | None:
@@ -1016,10 +1041,11 @@ class Survey:
     same_content: frozenset[str] = frozenset()  # the hosts whose content is kept, if any differs
     content_hashes: Mapping[str, int | None] = field(default_factory=dict)  # by host, unless those hosts are a quorum
     binaries: Binaries | None = None
-    hashes: Hashes | None = field(default=None, kw_only=True, compare=False)  # if the members were compared
-    sightings: tuple[Sighting, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    hashes: Hashes | None = field(default=None, compare=False)  # if the members were compared
+    sightings: tuple[Sighting, ...] = ()
     # One for each pair that could be compared; None unless a member has failed etcd's initial corruption check.
-    comparisons: tuple[ContentComparison, ...] | None = field(default=None, kw_only=True)
+    comparisons: tuple[ContentComparison, ...] | None = None
 
     @cached_property
     def derived_cache(self) -> dict[Hashable, Any]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
@@ -40,7 +40,8 @@ class Controllers:
     hosts: tuple[str, ...] = ()
     obstacle: str = ""
     left_paused: tuple[str, ...] = ()
-    steps: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    steps: tuple[str, ...] = ()
 
     @property
     def are_running(self) -> bool:

@@ -15,7 +15,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 from itertools import takewhile
 from typing import IO, Any, TypeVar
@@ -96,10 +96,11 @@ class Driver:
     _ctl: dict[str, Etcdctl] = field(default_factory=dict)
     isolated: dict[tuple[str, str], Etcdctl] = field(default_factory=dict, init=False)  # by node and instance
     _lock: threading.Lock = field(default_factory=threading.Lock)
-    handlers: Handlers = field(default_factory=dict, kw_only=True)
-    refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS, kw_only=True)
-    cache: ReadCache = field(default_factory=ReadCache, kw_only=True)
-    kubelets: KubeletRestarts = field(default_factory=KubeletRestarts, kw_only=True)
+    _: KW_ONLY
+    handlers: Handlers = field(default_factory=dict)
+    refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS)
+    cache: ReadCache = field(default_factory=ReadCache)
+    kubelets: KubeletRestarts = field(default_factory=KubeletRestarts)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried

@@ -6,7 +6,7 @@ import hashlib
 import posixpath
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, Protocol
 
 from fleetrecover import bounds, steps as s
@@ -134,8 +134,9 @@ class SeedSource:
     """Reads the survivor's data once and caches it. `verified_seeds` has the hosts whose staged data has been verified."""
 
     hashed_payloads: dict[tuple[str, str], SeedPayload] = field(default_factory=dict)
-    layouts: dict[tuple[str, str], SeedPayload] = field(default_factory=dict, kw_only=True)
-    hashing: threading.Lock = field(default_factory=threading.Lock, kw_only=True)
+    _: KW_ONLY
+    layouts: dict[tuple[str, str], SeedPayload] = field(default_factory=dict)
+    hashing: threading.Lock = field(default_factory=threading.Lock)
     verified_seeds: dict[str, Seed] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
     booted: BootResult | None = None

@@ -8,7 +8,7 @@ from __future__ import annotations
 import io
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from itertools import groupby
 
 from fleetrecover import limits, steps as s
@@ -53,9 +53,10 @@ class KeyWriter:
     history: KeyHistory
     created: set[bytes] = field(default_factory=set)
     replaced: dict[bytes, int] = field(default_factory=dict)
-    check_pause: Callable[[], None] = field(default=lambda: None, kw_only=True)
-    displaced: dict[bytes, bytes] = field(default_factory=dict, kw_only=True, repr=False)
-    put_back: set[bytes] = field(default_factory=set, kw_only=True)
+    _: KW_ONLY
+    check_pause: Callable[[], None] = lambda: None
+    displaced: dict[bytes, bytes] = field(default_factory=dict, repr=False)
+    put_back: set[bytes] = field(default_factory=set)
 
     def write_planned_keys(self, plan: UndeletePlan) -> None:
         """Write the plan's keys in its order. Raises RemoteError, StoppedPartWay."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 
 from fleetrecover.diagnosis.finding import Finding, Severity, finding_codes_of_check
 from fleetrecover.endings.conclusion import Conclusion
@@ -25,9 +25,10 @@ class SnapshotSeen:
     taken: float | None = None
     whole: bool = False
     late: str = ""
-    named: float | None = field(default=None, kw_only=True)  # the time in its name, if `taken` is its file's
-    is_scheduled: bool = field(default=False, kw_only=True)
-    is_rolling_left_stopped: bool = field(default=False, kw_only=True)  # a run stopped RKE's snapshot container
+    _: KW_ONLY
+    named: float | None = None  # the time in its name, if `taken` is its file's
+    is_scheduled: bool = False
+    is_rolling_left_stopped: bool = False  # a run stopped RKE's snapshot container
 
 
 @dataclass(frozen=True)
@@ -58,7 +59,8 @@ class Observed:
     snapshots: tuple[SnapshotSeen, ...] = ()
     snapshots_problem: str = ""
     history: HistoryReach | None = None
-    flush_times: Mapping[str, FlushTimes] = field(default_factory=dict, kw_only=True)  # of the hosts that reported them
+    _: KW_ONLY
+    flush_times: Mapping[str, FlushTimes] = field(default_factory=dict)  # of the hosts that reported them
 
     @property
     def findings(self) -> tuple[Finding, ...]:

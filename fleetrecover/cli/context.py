@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -65,21 +65,22 @@ class GlobalOptions:
     greeted: bool = False
     fab_options: str | None = None
     """Set when running step by step through `fab`: the options that the next task needs."""
-    dry_run: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    dry_run: bool = False
     """Set by `fab --dry`: the command ends where it would ask for confirmation."""
-    trace_file: Path | None = field(default=None, kw_only=True)
-    trace: Lines = field(default_factory=lambda: Lines(print_message), kw_only=True)
-    words: Sequence[str] = field(default=(), kw_only=True)
+    trace_file: Path | None = None
+    trace: Lines = field(default_factory=lambda: Lines(print_message))
+    words: Sequence[str] = ()
     """The command line that is running."""
-    typed_words: Sequence[str] = field(default=(), kw_only=True)
+    typed_words: Sequence[str] = ()
     """The command line that the operator has typed, in its own order."""
-    invoke: Callable[[Sequence[str]], int] | None = field(default=None, kw_only=True)
+    invoke: Callable[[Sequence[str]], int] | None = None
     """Runs another command line with the same global options. None if a program has called the command's function."""
-    connection: tuple[Fleet, Transport] | None = field(default=None, kw_only=True)
+    connection: tuple[Fleet, Transport] | None = None
     """What `open_fleet` has open. A command that is invoked meanwhile shares it, so that nobody logs in twice."""
-    etcd_login: LoginTransport | None = field(default=None, kw_only=True)
+    etcd_login: LoginTransport | None = None
     """The transport that takes etcd's password, as long as the command may ask for that and start over."""
-    goes_on_from: FleetRecoverError | None = field(default=None, kw_only=True)
+    goes_on_from: FleetRecoverError | None = None
     """The refusal whose suggested command `recover` is running by itself, until that command has a plan."""
     _consoles: dict[bool, Any] = field(default_factory=dict)
 

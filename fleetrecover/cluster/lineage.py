@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover.cluster.bumps import count_skipped_revisions
 from fleetrecover.cluster.options import Remedy
@@ -39,7 +39,8 @@ class BackupLead:
     entries: int = 0
     where: str = ""
     unknown: tuple[str, ...] = ()
-    v2_hosts: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    v2_hosts: tuple[str, ...] = ()
 
     @property
     def count(self) -> int:
@@ -389,8 +390,9 @@ class ForkPoint:
     began: float | None
     survivor: int = 0
     bump: int = 0
-    last: int = field(default=0, kw_only=True)
-    seeded: int = field(default=0, kw_only=True)
+    _: KW_ONLY
+    last: int = 0
+    seeded: int = 0
 
     def _separates_backup_from_cluster(self, run: str, data: KeptData) -> bool:
         """Return whether this reset stands between the serving cluster and a backup that `run` made."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 
 AUTO = "auto"
@@ -42,9 +42,10 @@ class RecoverOptions:
     keep_revision: bool = False  # do not raise the revision, even if acknowledged writes may be missing
     base: str | None = None  # a snapshot file on the workstation, to pair with a damaged member's WAL
     accept_damage: bool = False  # use a pair even though data is known to be missing from it
-    like: str | None = field(default=None, kw_only=True)  # a file with etcd's definition, if no host has an instance
-    image: str = field(default="", kw_only=True)  # the image for that instance
-    bump: int = field(default=0, kw_only=True)  # the amount of --bump-revision; 0 lets the plan choose
+    _: KW_ONLY
+    like: str | None = None  # a file with etcd's definition, if no host has an instance
+    image: str = ""  # the image for that instance
+    bump: int = 0  # the amount of --bump-revision; 0 lets the plan choose
 
     # --- the run's state ---
 
@@ -53,17 +54,15 @@ class RecoverOptions:
     saved_bump: int = 0
 
     # What the run has found out.
-    failed: frozenset[str] = field(default=frozenset(), kw_only=True)  # those of `dead` that have failed during the run
-    is_lossless: bool = field(default=False, kw_only=True)  # the run has shown that its next survivor lacks no write
-    forgetful: frozenset[str] = field(default=frozenset(), kw_only=True)  # the run saw them panic for lack of entries
-    journaled_revision: int = field(default=0, kw_only=True)  # the highest that this workstation's earlier runs served
+    failed: frozenset[str] = frozenset()  # those of `dead` that have failed during the run
+    is_lossless: bool = False  # the run has shown that its next survivor lacks no write
+    forgetful: frozenset[str] = frozenset()  # the run saw them panic for lack of entries
+    journaled_revision: int = 0  # the highest that this workstation's earlier runs served
 
-    undoes: str = field(
-        default="", kw_only=True
-    )  # the run whose undo has asked for this recovery, to raise the revision
+    undoes: str = ""  # the run whose undo has asked for this recovery, to raise the revision
 
     # What was confirmed at the prompt. A plan that is made again after the fence keeps to it.
-    confirmed_remedy: Remedy | None = field(default=None, kw_only=True)
-    confirmed_bump: int = field(default=0, kw_only=True)
-    confirmed_left_out: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)  # (host, its obstacle)
-    confirmed_survivor: str | None = field(default=None, kw_only=True)  # unlike `survivor`, it only breaks a tie
+    confirmed_remedy: Remedy | None = None
+    confirmed_bump: int = 0
+    confirmed_left_out: tuple[tuple[str, str], ...] = ()  # (host, its obstacle)
+    confirmed_survivor: str | None = None  # unlike `survivor`, it only breaks a tie

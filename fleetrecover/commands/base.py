@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Generic, Self, TypeVar
 
 from fleetrecover import limits
@@ -75,8 +75,9 @@ class Action:
     command: Command
     undo: str = ""
     ends_alone: bool = False
-    outline: tuple[str, ...] | None = field(default=None, kw_only=True)
-    awaits_kubelet: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    outline: tuple[str, ...] | None = None
+    awaits_kubelet: bool = False
 
     @classmethod
     def from_lines(

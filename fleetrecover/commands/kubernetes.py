@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
@@ -121,9 +121,10 @@ class ApiServer:
     installer: str = ""
     paused_by: str = ""
     start: str = ""
-    starting: bool = field(default=False, kw_only=True)
-    delayed: Delayed = field(default=Delayed(), kw_only=True)
-    has_lost_etcd: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    starting: bool = False
+    delayed: Delayed = field(default=Delayed())
+    has_lost_etcd: bool = False
 
 
 def query_api_server(*, lists: bool = True) -> Probe[ApiServer]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands import seed
@@ -32,7 +32,8 @@ class PeerRoute:
     port: int
     sender: CertificateFiles
     receiver: CertificateFiles
-    origin: str = field(default="", kw_only=True)
+    _: KW_ONLY
+    origin: str = ""
 
 
 def _format_openssl_tls_flags(files: CertificateFiles) -> str:

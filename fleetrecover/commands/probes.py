@@ -11,7 +11,7 @@ import re
 import struct
 import zlib
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from io import BytesIO
 from typing import Any
 
@@ -51,8 +51,9 @@ class Machine:
     boot: str = ""
     through: str = ""
     api_server: bool = False
-    utc_offset: int = field(default=0, kw_only=True)  # of its time zone, in seconds
-    has_plain_api_server: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    utc_offset: int = 0  # of its time zone, in seconds
+    has_plain_api_server: bool = False
 
 
 def read_machine_identity() -> Probe[Machine]:
@@ -117,9 +118,10 @@ class DataListing:
     run_dirs: tuple[RunDir, ...]
     kept_files: Mapping[str, tuple[WalFile, ...]]  # by run: the files of original/
     hold: Lease | None
-    without_mount: DataDir | None = field(default=None, kw_only=True)  # `data`, if etcd does not use its absent mount
-    mounted_at: str = field(default="", kw_only=True)  # the mount point above the data, unless that is /
-    is_open: bool | None = field(default=None, kw_only=True)  # the member has its database open there; None if unknown
+    _: KW_ONLY
+    without_mount: DataDir | None = None  # `data`, if etcd does not use its absent mount
+    mounted_at: str = ""  # the mount point above the data, unless that is /
+    is_open: bool | None = None  # the member has its database open there; None if unknown
 
 
 def list_data_dir(

@@ -6,7 +6,7 @@ import posixpath
 import re
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover import limits
 from fleetrecover.commands import pods
@@ -126,7 +126,8 @@ class Schedule:
     every: int
     keep: int
     keep_for: int = 0
-    is_keep_default: bool = field(default=False, kw_only=True)  # the operator did not choose `keep`
+    _: KW_ONLY
+    is_keep_default: bool = False  # the operator did not choose `keep`
 
     @property
     def count_limit(self) -> int | None:

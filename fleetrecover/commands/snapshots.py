@@ -8,7 +8,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe, action_with_default_umask
@@ -55,7 +55,8 @@ class SnapshotFile:
     mtime: float
     head: bytes
     readable: bool
-    is_kept: bool = field(default=False, kw_only=True)  # it is in the directory of kept snapshots instead
+    _: KW_ONLY
+    is_kept: bool = False  # it is in the directory of kept snapshots instead
 
 
 @dataclass(frozen=True)
@@ -71,8 +72,9 @@ class SnapshotDirectory:
     forbidden: str = ""  # the directory that cannot be read or traversed
     unwritable: str = ""  # the directory that is not writable
     no_engine: str = ""  # why a non-root login cannot become root through the container runtime
-    is_cut: bool = field(default=False, kw_only=True)  # `files` has only the newest MAX_FILES
-    clock: float = field(default=0, kw_only=True)  # the node's Unix time
+    _: KW_ONLY
+    is_cut: bool = False  # `files` has only the newest MAX_FILES
+    clock: float = 0  # the node's Unix time
 
     def age_sort_key(self, file: SnapshotFile) -> tuple[bool, float]:
         """Return the key for oldest first by the files' times. Only other programs use it: see `snapshots/newest.py`."""

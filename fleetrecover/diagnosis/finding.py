@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 
 from fleetrecover.diagnosis.suggestions import render_advice
@@ -36,9 +36,10 @@ class Finding:
     advice: str = ""
     waits: bool = False
     sides: tuple[tuple[str, ...], ...] = field(default=(), compare=False, repr=False)
-    headline: bool = field(default=False, compare=False, repr=False, kw_only=True)  # see `FindingType.headline`
+    _: KW_ONLY
+    headline: bool = field(default=False, compare=False, repr=False)  # see `FindingType.headline`
     # the hosts whose own findings it quotes
-    hosts: tuple[str, ...] = field(default=(), compare=False, repr=False, kw_only=True)
+    hosts: tuple[str, ...] = field(default=(), compare=False, repr=False)
 
 
 Rule = Callable[[Survey], Iterable[Finding]]
@@ -60,21 +61,22 @@ class FindingType:
     severity: Severity
     message: str
     advice: str = ""
-    check: str = field(default="cluster", kw_only=True)
+    _: KW_ONLY
+    check: str = "cluster"
     """The row of `fleetrecover check` that shows it."""
-    degrades: bool = field(default=True, kw_only=True)
+    degrades: bool = True
     """Whether a warning or an error of this type makes an available cluster `degraded`."""
-    forbids: tuple[str, ...] = field(default=(), kw_only=True)
+    forbids: tuple[str, ...] = ()
     """The remedies that are refused while there is an error of this type."""
-    needs_repair: bool = field(default=False, kw_only=True)
+    needs_repair: bool = False
     """Whether it calls for a repair of the membership, unless the finding waits for the operator."""
-    fixed_in_passing: bool = field(default=False, kw_only=True)
+    fixed_in_passing: bool = False
     """Whether `recover` fixes it only as part of other work, so that the advice is void when `recover` would not run."""
-    waits: bool = field(default=False, kw_only=True)
+    waits: bool = False
     """See `Finding.waits`."""
-    headline: bool = field(default=False, kw_only=True)
+    headline: bool = False
     """Whether it is the cause of the outage if it blocks the recovery, and so is shown beside the verdict."""
-    primary: bool = field(default=True, kw_only=True, repr=False)
+    primary: bool = field(default=True, repr=False)
     """False for a variant, which does not register its code."""
 
     def __post_init__(self) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 
 from fleetrecover.cluster.members import addresses_of, host_of_url, port_of_url
 from fleetrecover.commands.kubernetes import MANIFEST, ApiServer, Delayed
@@ -89,7 +89,8 @@ class ControlPlane:
 
     servers: Mapping[str, ApiServer] = field(default_factory=dict)
     revision: int | None = None
-    failed_kubelets: Mapping[str, str] = field(default_factory=dict, kw_only=True)  # the last error, by host
+    _: KW_ONLY
+    failed_kubelets: Mapping[str, str] = field(default_factory=dict)  # the last error, by host
 
 
 @dataclass(frozen=True)
@@ -98,9 +99,10 @@ class KubernetesHealth:
 
     checks: tuple[CheckResult, ...] = ()
     findings: tuple[Finding, ...] = ()
-    delayed: Mapping[str, Delayed] = field(default_factory=dict, kw_only=True)  # by host, where a component waits
-    failed_kubelets: tuple[str, ...] = field(default=(), kw_only=True)  # their hosts
-    spared_kubelets: Mapping[str, str] = field(default_factory=dict, kw_only=True)  # why a run did not restart each
+    _: KW_ONLY
+    delayed: Mapping[str, Delayed] = field(default_factory=dict)  # by host, where a component waits
+    failed_kubelets: tuple[str, ...] = ()  # their hosts
+    spared_kubelets: Mapping[str, str] = field(default_factory=dict)  # why a run did not restart each
 
     @property
     def advice(self) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 
 from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
@@ -55,10 +55,11 @@ class Diagnosis:
     cause: Finding | None = None  # the finding that blocks the recovery
     options: str = field(default="", compare=False)  # the options to repeat in a suggested command: " --dead etcd3"
     method: str = field(default="", compare=False)  # the method that `recover` will use, once its plan has been made
-    given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
-    definition: Definition | None = field(default=None, kw_only=True)  # for the survivor, if no host has an instance
-    can_undelete: bool = field(default=False, kw_only=True)  # the cause is lost writes that `undelete` brings back
-    lost_writes: DataLoss | None = field(default=None, kw_only=True)  # those of the returned members in the cause
+    _: KW_ONLY
+    given_up: tuple[str, ...] = ()  # the hosts of the sides that `--survivor` gives up
+    definition: Definition | None = None  # for the survivor, if no host has an instance
+    can_undelete: bool = False  # the cause is lost writes that `undelete` brings back
+    lost_writes: DataLoss | None = None  # those of the returned members in the cause
 
     @property
     def voters(self) -> tuple[ClusterMember, ...]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.language.message import Message, iter_field_values, map_fields
@@ -47,8 +47,9 @@ class OnHost:
     fleet: Fleet
     host: Host
     command: str
-    piped: bool = field(default=False, kw_only=True)
-    as_login: bool = field(default=False, kw_only=True)  # it needs no root
+    _: KW_ONLY
+    piped: bool = False
+    as_login: bool = False  # it needs no root
 
     def __str__(self) -> str:
         """Return the line, with the inventory's login options."""
@@ -83,7 +84,8 @@ class Rerun:
 
     arguments: tuple[str, ...]
     dead: tuple[str, ...] = ()
-    typed: tuple[str, ...] = field(default=(), kw_only=True)  # other options that the operator has given
+    _: KW_ONLY
+    typed: tuple[str, ...] = ()  # other options that the operator has given
 
     @property
     def all_arguments(self) -> tuple[str, ...]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 
 from fleetrecover.cluster.histories import (
     SeenRevision,
@@ -67,8 +67,9 @@ class CheckResult:
     detail: str
     hint: str = ""
     unknown: bool = False
-    compares_content: bool = field(default=False, kw_only=True, compare=False, repr=False)
-    unseen: tuple[str, ...] = field(default=(), kw_only=True, compare=False, repr=False)
+    _: KW_ONLY
+    compares_content: bool = field(default=False, compare=False, repr=False)
+    unseen: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """The unreachable hosts, if the check has passed on all others."""
 
     @property
@@ -88,7 +89,8 @@ class Verification:
     members: tuple[str, ...]
     revision: int
     hash_equal: bool | None
-    outliers: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    outliers: tuple[str, ...] = ()
 
     @property
     def ok(self) -> bool:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any
 
 from fleetrecover.docker.options import TABLE, drop_unknown_mount_options, parse_inspect_device
@@ -170,12 +170,13 @@ class ContainerSpec:
     sysctls: Pairs = ()
     log_driver: str = ""
     log_opts: Pairs = ()
-    umask: int | None = field(default=None, kw_only=True)
+    _: KW_ONLY
+    umask: int | None = None
     # seen on the node
     image_id: str = field(default="", compare=False)
     from_image: ImageConfig | None = field(default=None, compare=False)
     mount_points: tuple[MountPoint, ...] = field(default=(), compare=False)
-    unknown: str = field(default="", compare=False, kw_only=True)
+    unknown: str = field(default="", compare=False)
 
     @property
     def argv(self) -> tuple[str, ...]:

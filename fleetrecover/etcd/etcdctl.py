@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
 from fleetrecover import bounds
@@ -99,7 +99,8 @@ class KeyValues:
     keys: tuple[str, ...]
     values: tuple[str, ...]
     mod_revisions: tuple[int, ...]
-    versions: tuple[int, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    versions: tuple[int, ...] = ()
 
 
 def parse_endpoint_status(text: str) -> tuple[EndpointStatus, ...]:

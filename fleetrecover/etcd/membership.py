@@ -16,7 +16,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any
 
 from fleetrecover import bounds
@@ -249,8 +249,9 @@ class Roster:
     cluster_version: str = ""
     base: int = 0
     voter_changes: list[VoterChange] = field(default_factory=list)
-    joined: set[int] = field(default_factory=set, kw_only=True)
-    over_limit: dict[int, Member] = field(default_factory=dict, kw_only=True)
+    _: KW_ONLY
+    joined: set[int] = field(default_factory=set)
+    over_limit: dict[int, Member] = field(default_factory=dict)
     removed_at: dict[int, int] = field(init=False)
     updated_at: int = field(init=False)
     _owners: dict[str, set[int]] = field(init=False, repr=False)

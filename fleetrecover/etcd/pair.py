@@ -6,7 +6,7 @@ replay. `salvage.py` finds the pair; these values describe it.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 
 from fleetrecover.etcd.integrity import PagePatch
@@ -77,7 +77,8 @@ class DataPair:
     revision: int = 0
     lossy: bool = False
     """Whether data is known to be missing. Such a pair is used only with `--accept-damage`."""
-    loses_v2: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    loses_v2: bool = False
     """Whether clients wrote to the v2 store, and `made_snap` takes the place of the files that held it."""
 
     @property

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import IntEnum
 from functools import cached_property
 from itertools import takewhile
@@ -118,8 +118,9 @@ class Request:
     alarm: tuple[int, str] | None = None
     user: tuple[bytes, int] = (b"", 0)
     ends_auth: bool = False
-    id: int = field(default=0, kw_only=True)
-    changes_auth: bool = field(default=False, kw_only=True)  # it writes a user or a role, or switches authentication
+    _: KW_ONLY
+    id: int = 0
+    changes_auth: bool = False  # it writes a user or a role, or switches authentication
 
     @property
     def operations(self) -> tuple[_Operation, ...]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from typing import IO
 
 from fleetrecover.errors import FormatError
@@ -30,7 +30,8 @@ class Checksum:
     present: bool
     sound: bool
     sha256: str
-    file_sha256: str = field(default="", kw_only=True, compare=False)  # of the database with its checksum
+    _: KW_ONLY
+    file_sha256: str = field(default="", compare=False)  # of the database with its checksum
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ import heapq
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 
 from fleetrecover.etcd.output import (
     FORGOTTEN,
@@ -88,9 +88,10 @@ class Symptoms:
     elected_ago: int = 0
     is_slow: bool = False
     warnings: tuple[str, ...] = ()
-    rejections: tuple[Rejection, ...] = field(default=(), kw_only=True)
-    removed: bool = field(default=False, kw_only=True)  # it was told that it is no member, and has not served since
-    inconsistent: bool = field(default=False, kw_only=True)  # it has exited with `INCONSISTENT`, and not served since
+    _: KW_ONLY
+    rejections: tuple[Rejection, ...] = ()
+    removed: bool = False  # it was told that it is no member, and has not served since
+    inconsistent: bool = False  # it has exited with `INCONSISTENT`, and not served since
 
 
 def parse_log_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = True) -> Symptoms:

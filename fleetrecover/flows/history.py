@@ -12,7 +12,7 @@ import sqlite3
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 from pathlib import Path
@@ -78,8 +78,9 @@ class OpenHistory:
     replayed: bool = False
     unpaired: Mapping[str, str] = field(default_factory=dict)
     failure: str = ""
-    taken: Mapping[str, datetime] = field(default_factory=dict, kw_only=True)
-    lost: LostWrites | None = field(default=None, kw_only=True)
+    _: KW_ONLY
+    taken: Mapping[str, datetime] = field(default_factory=dict)
+    lost: LostWrites | None = None
 
     @cached_property
     def _lease_renewals(self) -> list[Renewal]:

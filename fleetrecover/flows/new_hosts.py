@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
@@ -79,7 +79,8 @@ class DefinitionFinder:
     like: Path | None = None
     image: str = ""
     source: Source | None = None
-    cache: ReadCache = field(default_factory=ReadCache, kw_only=True)
+    _: KW_ONLY
+    cache: ReadCache = field(default_factory=ReadCache)
 
     def build_definitions(
         self,

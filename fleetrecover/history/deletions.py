@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from itertools import takewhile
 
 from fleetrecover.etcd.clock import RevisionClock
@@ -52,13 +52,14 @@ class Deletion:
     keys: frozenset[bytes] = field(default=frozenset(), repr=False)
     made_again: bool = False
     blocked: bool = False
-    roots: frozenset[bytes] = field(default=frozenset(), repr=False, kw_only=True)
-    series: str = field(default="", kw_only=True)
-    outside: int = field(default=0, kw_only=True)
-    deleted_again: bool = field(default=False, kw_only=True)
-    missing: int = field(default=0, kw_only=True)
-    erased: frozenset[bytes] = field(default=frozenset(), kw_only=True)
-    follows: int = field(default=0, kw_only=True)
+    _: KW_ONLY
+    roots: frozenset[bytes] = field(default=frozenset(), repr=False)
+    series: str = ""
+    outside: int = 0
+    deleted_again: bool = False
+    missing: int = 0
+    erased: frozenset[bytes] = frozenset()
+    follows: int = 0
 
     @property
     def revision_before(self) -> int:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover.errors import Refused, UsageError
 from fleetrecover.etcd.history import KeyHistory
@@ -65,7 +65,8 @@ class ObjectVersion:
     change: str
     uid: str
     size: int
-    parts: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    parts: tuple[str, ...] = ()
 
 
 def list_object_versions(history: KeyHistory, key: bytes) -> list[ObjectVersion]:

@@ -7,7 +7,7 @@ it back, and only after its cost.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 
 from fleetrecover.commands.shell import join
 from fleetrecover.etcd.history import KeyHistory
@@ -85,7 +85,8 @@ class Terminating:
     before: int
     waits_for: tuple[str, ...]
     steps: tuple[str, ...]
-    caution: str = field(default="", kw_only=True)
+    _: KW_ONLY
+    caution: str = ""
 
 
 def list_terminating_objects(history: KeyHistory) -> list[Terminating]:

@@ -6,7 +6,7 @@ import json
 import re
 import unicodedata
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -47,10 +47,11 @@ class Draft:
     etcd: Mapping[str, Any] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
     s3: Mapping[str, Any] = field(default_factory=dict)
-    candidates: tuple[HostRow, ...] = field(default=(), kw_only=True)
-    snapshot: str = field(default="", kw_only=True)
-    routine: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
-    has_read_data: bool = field(default=False, kw_only=True, compare=False)  # the login has proved its permissions
+    _: KW_ONLY
+    candidates: tuple[HostRow, ...] = ()
+    snapshot: str = ""
+    routine: tuple[str, ...] = field(default=(), compare=False)
+    has_read_data: bool = field(default=False, compare=False)  # the login has proved its permissions
 
     def with_routine_note(self, note: str) -> Draft:
         """Return the draft with one more note that calls for no action."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 
 from fleetrecover import bounds
@@ -76,8 +76,9 @@ class Losses:
     heartbeats: int = 0
     notes: tuple[str, ...] = ()
     problem: str = ""
-    backed_up: tuple[str, ...] = field(default=(), kw_only=True)
-    lost_writes: DataLoss | None = field(default=None, kw_only=True)
+    _: KW_ONLY
+    backed_up: tuple[str, ...] = ()
+    lost_writes: DataLoss | None = None
 
 
 def classify_key(key: bytes, effect: Effect) -> tuple[ObjectGroup, str] | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum, StrEnum, auto
 
 from fleetrecover.cluster.options import Remedy
@@ -47,7 +47,8 @@ class RevisionChange:
 
     action: RevisionAction
     bump: int = 0
-    requested: bool = field(default=False, kw_only=True)  # the operator chose the amount
+    _: KW_ONLY
+    requested: bool = False  # the operator chose the amount
 
 
 @dataclass(frozen=True)
@@ -75,14 +76,15 @@ class Plan:
     left_out_reasons: Mapping[str, LeftOutReason] = field(default_factory=dict)
     lost_objects: Losses | None = None  # set for the prompt only
     revision: RevisionChange | None = None  # None unless the run rebuilds the cluster from a survivor
-    leased: LeasedKeys | None = field(default=None, kw_only=True)  # set for the prompt only
-    given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
-    exact: bool = field(default=False, kw_only=True)  # set for the prompt only: the run never deviates from it
+    _: KW_ONLY
+    leased: LeasedKeys | None = None  # set for the prompt only
+    given_up: tuple[str, ...] = ()  # the hosts of the sides that `--survivor` gives up
+    exact: bool = False  # set for the prompt only: the run never deviates from it
     # Set for the prompt only: the command goes on to `undelete`.
-    runs_undelete: bool = field(default=False, kw_only=True)
-    second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # those left outside, if they could form a quorum
+    runs_undelete: bool = False
+    second_cluster: tuple[str, ...] = ()  # those left outside, if they could form a quorum
     # It runs as soon as etcd serves, and only where a component waits. That changes by itself, so it is none of the `steps`.
-    control_plane: Stage | None = field(default=None, kw_only=True)
+    control_plane: Stage | None = None
 
     @property
     def shown_stages(self) -> tuple[Stage, ...]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
@@ -65,16 +65,17 @@ class RecoveryReport:
     losses: Losses | None = None
     revision: RevisionChange | None = None
     loss_window: LossWindow | None = None
-    cause_remains: bool = field(default=False, kw_only=True)  # `next` names a cause that no recovery fixes
-    dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
-    outside: tuple[str, ...] = field(default=(), kw_only=True)  # the voters that have no host in the inventory
-    unreachable: tuple[str, ...] = field(default=(), kw_only=True)  # the other hosts in `left_out` that did not respond
-    guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
-    has_backups: bool = field(default=False, kw_only=True)  # a node has one, of this run or of an earlier one
-    unhealthy: tuple[str, ...] = field(default=(), kw_only=True)  # hosts not seen healthy at the end, voters or not
-    after_undelete: str = field(default="", kw_only=True)  # what is left of `next` once its `undelete` has run
-    commented_hosts: str = field(default="", kw_only=True)  # names the hosts that are only a comment in the inventory
-    cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # how to delete the backups; empty if not yet possible
+    _: KW_ONLY
+    cause_remains: bool = False  # `next` names a cause that no recovery fixes
+    dead: tuple[str, ...] = ()  # the hosts that were declared dead
+    outside: tuple[str, ...] = ()  # the voters that have no host in the inventory
+    unreachable: tuple[str, ...] = ()  # the other hosts in `left_out` that did not respond
+    guard: str = ""  # why it did not continue without the hosts in `failures`
+    has_backups: bool = False  # a node has one, of this run or of an earlier one
+    unhealthy: tuple[str, ...] = ()  # hosts not seen healthy at the end, voters or not
+    after_undelete: str = ""  # what is left of `next` once its `undelete` has run
+    commented_hosts: str = ""  # names the hosts that are only a comment in the inventory
+    cleaning: str = CLEAN_FINISHED  # how to delete the backups; empty if not yet possible
 
     @property
     def leaves_backups(self) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -34,7 +34,8 @@ class SavedPlan:
     keep_revision: bool = False  # made with --keep-revision, or by a version that never raised the revision
     always_learners: bool = False  # made by a version that added every member as a learner
     bump: int = 0  # by how much it raises the revision
-    survivor: str | None = field(default=None, kw_only=True, compare=False)  # the fingerprint covers it
+    _: KW_ONLY
+    survivor: str | None = field(default=None, compare=False)  # the fingerprint covers it
 
 
 FIRST_FORMAT = frozenset(

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import IO, Protocol
 
 from fleetrecover import bounds, limits
@@ -83,7 +83,8 @@ class Conversation:
     fresh: bool = True
     keep: bool = False
     clock: Callable[[], float] = time.monotonic
-    stretch: float = field(default=1.0, kw_only=True)
+    _: KW_ONLY
+    stretch: float = 1.0
 
     def __post_init__(self) -> None:
         self._stretched = [replace(command, timeout=command.timeout * self.stretch) for command in self.commands]

@@ -6,7 +6,7 @@ A run can be started several times, because repeating the command resumes it. Ea
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any
 
 from fleetrecover.language import _, format_text
@@ -28,7 +28,8 @@ class StepRecord:
     error: str | None = None
     commands: tuple[str, ...] = ()
     doubts: tuple[str, ...] = ()
-    with_next: bool = field(default=False, kw_only=True)  # it was sent in one batch with the next step
+    _: KW_ONLY
+    with_next: bool = False  # it was sent in one batch with the next step
 
     @property
     def own_seconds(self) -> float | None:

@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import IO, TYPE_CHECKING, Protocol
 
 from fleetrecover import limits
@@ -52,7 +52,8 @@ class Wait:
     moved: int = 0
     whole: int = 0
     reported: float = 0.0  # when it last had a plain line
-    grew_at: float = field(default=0.0, kw_only=True)  # when `moved` last grew
+    _: KW_ONLY
+    grew_at: float = 0.0  # when `moved` last grew
 
     @property
     def is_transferring(self) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, Literal
 
 from fleetrecover.commands import containers, snapshots, trial, units
@@ -129,9 +129,10 @@ class Containers(ContainerDefinitions):
 
     cli: str = "docker"
     has_login: bool = False
-    stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
+    _: KW_ONLY
+    stretch: float = 1.0  # for etcdctl's timeouts
     # Seconds until an instance that is fenced or removed is killed.
-    grace: int = field(default=STOP_GRACE, kw_only=True)
+    grace: int = STOP_GRACE
 
     @property
     def name(self) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -51,11 +51,11 @@ _ON_DOCKER = "--filter name=k8s_etcd_etcd- --filter label=io.kubernetes.pod.name
 """Selects the kubelet's etcd, which it names k8s_CONTAINER_POD_NAMESPACE_UID_ATTEMPT."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class PodManualCommands:
     """The static pod commands to suggest to the operator. `on_docker`: the kubelet is known to use Docker."""
 
-    on_docker: bool = field(default=False, kw_only=True)
+    on_docker: bool = False
 
     @property
     def noun(self) -> str:
@@ -161,9 +161,10 @@ class StaticPods(ContainerDefinitions):
     cli: str = pods.CLI
     name: str = "static-pod"
     has_login: bool = False
-    stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
+    _: KW_ONLY
+    stretch: float = 1.0  # for etcdctl's timeouts
     # Seconds until an instance that is fenced or removed is killed.
-    grace: int = field(default=STOP_GRACE, kw_only=True)
+    grace: int = STOP_GRACE
 
     @property
     def manual_commands(self) -> PodManualCommands:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
 
 from fleetrecover.commands import programs, services
@@ -129,9 +129,10 @@ class Systemd(ServiceDefinitions):
     """The systemd runtime. A definition is a `UnitSpec`, and an image is a binary's path with its version."""
 
     has_login: bool = False
-    stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
+    _: KW_ONLY
+    stretch: float = 1.0  # for etcdctl's timeouts
     # Seconds until an instance that is fenced or removed is killed.
-    grace: int = field(default=STOP_GRACE, kw_only=True)
+    grace: int = STOP_GRACE
 
     @property
     def name(self) -> str:

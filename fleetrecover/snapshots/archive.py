@@ -25,7 +25,7 @@ import zipfile
 import zlib
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 from functools import partial
 from typing import IO, Any
@@ -410,8 +410,9 @@ class Attachments:
     members: bytes = b""
     rke_state: bytes = field(default=b"", repr=False)
     problem: str = ""
-    stored_state: Mapping[str, bytes] = field(default_factory=dict, repr=False, kw_only=True)
-    pki_bundle: bytes = field(default=b"", repr=False, kw_only=True)
+    _: KW_ONLY
+    stored_state: Mapping[str, bytes] = field(default_factory=dict, repr=False)
+    pki_bundle: bytes = field(default=b"", repr=False)
 
 
 def read_zip_attachments(file: IO[bytes]) -> Attachments | None:

@@ -15,7 +15,7 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -73,7 +73,8 @@ class BucketStore:
     transport: Transport | None = None
     metadata: Mapping[str, str] = field(default_factory=dict)
     downloads: int = DOWNLOADS
-    contents: ContentCache | None = field(default=None, kw_only=True)  # the objects that were verified before
+    _: KW_ONLY
+    contents: ContentCache | None = None  # the objects that were verified before
 
     @property
     def name(self) -> str:

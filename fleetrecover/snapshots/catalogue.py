@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 import re
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 from datetime import UTC, datetime, timedelta, timezone
 from enum import Enum, StrEnum, auto
 from functools import lru_cache
@@ -105,8 +105,9 @@ class SnapshotCopy:
     members: tuple[Member, ...] = ()
     foreign: bool = False
     index: int = 0  # the last entry that it has applied
-    is_snapshot: bool = field(default=True, kw_only=True)  # False if it was opened, and shows no sign of a database
-    is_kept: bool = field(default=False, kw_only=True)  # it is a link or copy that a run has made, see kept.py
+    _: KW_ONLY
+    is_snapshot: bool = True  # False if it was opened, and shows no sign of a database
+    is_kept: bool = False  # it is a link or copy that a run has made, see kept.py
 
     @property
     def location(self) -> str:
@@ -193,8 +194,9 @@ class LatestData:
     revision: int | None
     written: datetime | None
     raised: int = 0
-    unapplied: tuple[int, int] = field(default=(0, 0), kw_only=True)
-    index: int = field(default=0, kw_only=True)  # the log index at `revision`
+    _: KW_ONLY
+    unapplied: tuple[int, int] = (0, 0)
+    index: int = 0  # the log index at `revision`
 
 
 @dataclass(frozen=True)
@@ -204,8 +206,9 @@ class Catalogue:
     rows: tuple[SnapshotRow, ...]
     best: LatestData | None
     problems: tuple[tuple[str, str], ...] = ()
-    cut: tuple[str, ...] = field(default=(), kw_only=True)  # the nodes of which only the newest files are listed
-    now: datetime = field(default=_END_OF_TIME, kw_only=True)  # a later time is a wrong clock's
+    _: KW_ONLY
+    cut: tuple[str, ...] = ()  # the nodes of which only the newest files are listed
+    now: datetime = _END_OF_TIME  # a later time is a wrong clock's
 
     @property
     def newest_intact(self) -> SnapshotRow | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -62,7 +62,8 @@ class SnapshotFinder:
     progress: Progress
     local: Path | None = None
     survey: Survey | None = None
-    cache: ReadCache | None = field(default=None, kw_only=True)  # that survey's, which may have listed the nodes
+    _: KW_ONLY
+    cache: ReadCache | None = None  # that survey's, which may have listed the nodes
 
     def find_and_fetch(
         self, wanted: str, directory: Path, note: Mapping[str, Any] | None = None

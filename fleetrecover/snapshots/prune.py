@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from datetime import datetime, timedelta
 from itertools import combinations, pairwise
 
@@ -64,9 +64,10 @@ class Pruning:
     kept: tuple[SnapshotRow, ...]
     by_hand: tuple[SnapshotRow, ...] = ()
     ahead: tuple[SnapshotRow, ...] = ()
-    to_mark: tuple[SnapshotRow, ...] = field(default=(), kw_only=True)  # ahead, which only the live revision shows yet
-    cut: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Catalogue`
-    left_to_maker: tuple[SnapshotRow, ...] = field(default=(), kw_only=True)  # in `kept`, and beyond the default count
+    _: KW_ONLY
+    to_mark: tuple[SnapshotRow, ...] = ()  # ahead, which only the live revision shows yet
+    cut: tuple[str, ...] = ()  # as in `Catalogue`
+    left_to_maker: tuple[SnapshotRow, ...] = ()  # in `kept`, and beyond the default count
 
     def delete_manually_named_too(self) -> Pruning:
         """Return a pruning that also deletes the snapshots named by a person."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
@@ -63,9 +63,10 @@ class ScheduleRow:
     status: ScheduleStatus | None
     rolling: Dependent | None = None
     problem: str = ""
-    note: str = field(default="", kw_only=True)  # what the operator should know, although nothing fails
-    advice: str = field(default="", kw_only=True)  # how to delete the marked snapshots, if they are the problem
-    other_etcd: str = field(default="", kw_only=True)  # another cluster's etcd, if the node's schedule saves that
+    _: KW_ONLY
+    note: str = ""  # what the operator should know, although nothing fails
+    advice: str = ""  # how to delete the marked snapshots, if they are the problem
+    other_etcd: str = ""  # another cluster's etcd, if the node's schedule saves that
 
     @property
     def installed(self) -> ScheduleStatus | None:

@@ -8,7 +8,7 @@ import shutil
 import threading
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -320,10 +320,11 @@ class HostStore:
     contents: ContentCache = field(default_factory=ContentCache)
     only: str = ""
     inspects: bool = True
-    cut: set[str] = field(default_factory=set, kw_only=True)  # gets the host's name if its listing is cut
-    above: int | None = field(default=None, kw_only=True)  # a file up to this revision is left unchecked
-    assumes_intact: bool = field(default=False, kw_only=True)  # the caller verifies the file that it chooses
-    now: datetime | None = field(default=None, kw_only=True)  # by the clock that is furthest ahead, if that is known
+    _: KW_ONLY
+    cut: set[str] = field(default_factory=set)  # gets the host's name if its listing is cut
+    above: int | None = None  # a file up to this revision is left unchecked
+    assumes_intact: bool = False  # the caller verifies the file that it chooses
+    now: datetime | None = None  # by the clock that is furthest ahead, if that is known
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         directory = self.read_directory()

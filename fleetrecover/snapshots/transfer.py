@@ -7,7 +7,7 @@ import os
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from pathlib import Path
 from typing import IO
 
@@ -71,9 +71,10 @@ class Obtained:
     source: str
     attachments: archive.Attachments | None = None
     modified: float = 0
-    original: SnapshotCopy | None = field(default=None, kw_only=True)
-    packed: PackedDatabase | None = field(default=None, kw_only=True)
-    holders: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    original: SnapshotCopy | None = None
+    packed: PackedDatabase | None = None
+    holders: tuple[str, ...] = ()
 
 
 def ignore_progress(_what: str, _done: int, _all: int) -> None:

@@ -7,7 +7,7 @@ exactly what it needs to run, so that a plan can be saved, printed and compared.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 from typing import ClassVar
 
 from fleetrecover.commands import actions
@@ -40,7 +40,8 @@ class Explained:
     after: str
     undo: str
     seconds: float = 0.0
-    outline: tuple[str | Launch, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    outline: tuple[str | Launch, ...] = ()
 
 
 @dataclass(frozen=True)

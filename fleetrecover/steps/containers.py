@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -32,7 +32,8 @@ class FenceTarget:
     name: str
     keep_as: str
     paused: bool = False
-    grace: int = field(default=limits.STOP_GRACE, kw_only=True)
+    _: KW_ONLY
+    grace: int = limits.STOP_GRACE
 
 
 @dataclass(frozen=True)
@@ -177,7 +178,8 @@ class InstallCertificates(Step):
     source: str
     files: tuple[str, ...]
     owner: str
-    from_host: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    from_host: bool = False
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("install the missing certificates from {source}", source=self.source)
@@ -214,7 +216,8 @@ class StartOriginal(Step):
     replaces: str | None = None
     waits_for: str = "health"
     candidate: ElectionCandidate | None = None
-    ends_api_servers_on: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    ends_api_servers_on: tuple[str, ...] = ()
 
     def explain(self, rt: Runtime) -> Explained:
         gone = [rt.remove(self.replaces, self.paths.run)] if self.replaces else []
@@ -416,7 +419,8 @@ class RemoveOurs(ActionStep):
     words: ClassVar[str] = _("remove the run's containers")
 
     names: tuple[str, ...]
-    grace: int = field(default=limits.STOP_GRACE, kw_only=True)
+    _: KW_ONLY
+    grace: int = limits.STOP_GRACE
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return tuple(with_grace(rt, self.grace).remove(name, self.paths.run) for name in self.names)
@@ -444,7 +448,8 @@ class PutContainerBack(ActionStep):
     restart_policy: str
     start: bool
     wait: bool = False
-    ends_api_servers_on: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    ends_api_servers_on: tuple[str, ...] = ()
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         back = rt.put_back(self.container_id, self.name, self.restart_policy, start=self.start)

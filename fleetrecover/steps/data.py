@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -195,8 +195,9 @@ class ResetInIsolation(Step):
     shrinks: bool = False
     boots_once: bool = False
     lists_keys: bool = False  # with `boots_once`: the hash is that of a listing of the keys
-    last: int = field(default=0, kw_only=True)  # the index at which the original's log ends
-    term: int = field(default=0, kw_only=True)  # the copy's raised term; 0 if an earlier attempt has prepared the copy
+    _: KW_ONLY
+    last: int = 0  # the index at which the original's log ends
+    term: int = 0  # the copy's raised term; 0 if an earlier attempt has prepared the copy
 
     def explain(self, rt: Runtime) -> Explained:
         etcdctl = " ".join(rt.exec(self.container, (), ("etcdctl",)))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -179,7 +179,8 @@ class ProveSeed(Step):
     itself: bool = False
     ended: int = 0  # the term in which the original's log ends
     bump: int = 0
-    last: int = field(default=0, kw_only=True)  # the index at which it ends
+    _: KW_ONLY
+    last: int = 0  # the index at which it ends
 
     def retain_or_delete_action(self) -> Action:
         """Return the action that keeps the booted data as `work/`, or deletes it if it was a copy."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import KW_ONLY, asdict, dataclass, replace
 from typing import ClassVar
 
 from fleetrecover.commands import actions, restore, seed, units
@@ -24,7 +24,8 @@ class OpenRun(ActionStep):
 
     manifest: RunManifest
     containers: tuple[str, ...]
-    records_containers: bool = field(default=True, kw_only=True)  # False while a unit may still recreate them
+    _: KW_ONLY
+    records_containers: bool = True  # False while a unit may still recreate them
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         opening = actions.create_run_dir(self.paths, asdict(replace(self.manifest, host=self.node)))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, ClassVar
 
 from fleetrecover import limits
@@ -85,7 +85,8 @@ class SendSnapshot(Step):
     name: str
     size: int
     sha256: str
-    origin: SnapshotSource | None = field(default=None, kw_only=True)
+    _: KW_ONLY
+    origin: SnapshotSource | None = None
 
     @property
     def placement(self) -> SnapshotPlacement:
@@ -188,14 +189,14 @@ class RestoreData(ActionStep):
         return _("{tool}, as {identity}{raised}", tool=self.tool.name, identity=self.identity.name, raised=raised)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class InstallRestored(ActionStep):
     """Move the restored data into the data directory."""
 
     code: ClassVar[str] = "AdoptRestored"
     words: ClassVar[str] = _("install the restored data")
 
-    label: str = field(default="", kw_only=True)  # the SELinux label for a data directory that has to be created
+    label: str = ""  # the SELinux label for a data directory that has to be created
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (install_restored_data(self.paths, self.data, self.label),)

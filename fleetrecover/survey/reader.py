@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, TypeVar
 
 from fleetrecover import bounds
@@ -64,7 +64,8 @@ class NodeReader:
     asked: dict[Command, None] = field(default_factory=dict, compare=False)
     since: float | None = field(default=None, compare=False)
     steady: dict[Command, Result] = field(default_factory=dict, compare=False)
-    policy: Policy | None = field(default=None, compare=False, kw_only=True)
+    _: KW_ONLY
+    policy: Policy | None = field(default=None, compare=False)
 
     def run_batch(self, wanted: Sequence[Probe[Any]]) -> list[Result]:
         """Return the probes' results, fetching the missing ones in one batch. Reads are safe to repeat."""

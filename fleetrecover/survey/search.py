@@ -7,7 +7,7 @@ by its command, and surveyed under that name.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
 
 from fleetrecover.cluster.instances import describe_instance, own_container
@@ -40,7 +40,8 @@ class SearchResult:
     notes: tuple[str, ...] = ()
     places: tuple[str, ...] = ()
     unmanaged: str = ""
-    others: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    others: tuple[str, ...] = ()
 
 
 def find_etcd(

@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -114,7 +114,8 @@ class RecoverEnvironment:
     cache: ReadCache = field(default_factory=ReadCache)
     unasked: bool = False
     links: dict[str, Link] = field(default_factory=dict)  # by survivor; measured once, so that the plan stays the same
-    ask_etcd_password: Callable[[], None] = field(default=lambda: None, kw_only=True)
+    _: KW_ONLY
+    ask_etcd_password: Callable[[], None] = lambda: None
 
 
 def survey_and_plan(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 
 from fleetrecover.apply.distributions import upload_missing_binaries
@@ -135,7 +135,8 @@ class RecoveryRun:
     second_cluster: tuple[str, ...] = ()  # as in the first plan, which still knows the old members
     warning: str = ""  # for the clients of members whose content is replaced
     losses: Losses | None = None  # of a replacement that was confirmed during the run
-    exact: bool = field(default=False, kw_only=True)  # it runs a saved plan, and never deviates from it
+    _: KW_ONLY
+    exact: bool = False  # it runs a saved plan, and never deviates from it
 
     def __post_init__(self) -> None:
         self._left_out = LeftOut(self.env, self._build_driver)

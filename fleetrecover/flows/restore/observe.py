@@ -6,7 +6,7 @@ import posixpath
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -102,7 +102,8 @@ class RestoreEnvironment:
     progress: Progress = ignore_progress
     sleep: Callable[[float], None] = time.sleep
     clock: Callable[[], float] = time.monotonic
-    prefetcher: Prefetcher = field(default_factory=Prefetcher, kw_only=True)  # may hold a survey that has begun
+    _: KW_ONLY
+    prefetcher: Prefetcher = field(default_factory=Prefetcher)  # may hold a survey that has begun
 
 
 @dataclass(frozen=True)
@@ -119,8 +120,9 @@ class RestoreOptions:
     at: Moment | None = None
     accept_missing_keys: bool = False
     bump: int = 0  # by how much to raise the revision; 0 lets the plan choose
-    dry_run: bool = field(default=False, kw_only=True)  # the files for RKE's restore are not written
-    suggested_as: Rerun | None = field(default=None, kw_only=True)  # the command, if `recover` has gone on to it
+    _: KW_ONLY
+    dry_run: bool = False  # the files for RKE's restore are not written
+    suggested_as: Rerun | None = None  # the command, if `recover` has gone on to it
 
 
 @dataclass
@@ -139,9 +141,10 @@ class RestorePlanner:
     finder: DefinitionFinder | None = None
     places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     later_writes: tuple[str, ...] | None = None
-    attached: Attachments | None = field(default=None, kw_only=True)
-    snapshot_reads: ReadCache = field(default_factory=ReadCache, kw_only=True)  # of the search, for the run's ending
-    rke_state: RkeSource | None = field(default=None, kw_only=True)  # set if RKE has to restore the snapshot again
+    _: KW_ONLY
+    attached: Attachments | None = None
+    snapshot_reads: ReadCache = field(default_factory=ReadCache)  # of the search, for the run's ending
+    rke_state: RkeSource | None = None  # set if RKE has to restore the snapshot again
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""

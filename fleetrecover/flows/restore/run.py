@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
@@ -102,9 +102,10 @@ class RestoreReport:
     losses: Losses | None = None
     kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
     next: str = ""  # what is left to do
-    guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
-    lacks_members: bool = field(default=False, kw_only=True)  # `next` says how to bring them back
-    cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # as in `RecoveryReport`
+    _: KW_ONLY
+    guard: str = ""  # why it did not continue without the hosts in `failures`
+    lacks_members: bool = False  # `next` says how to bring them back
+    cleaning: str = CLEAN_FINISHED  # as in `RecoveryReport`
 
     @property
     def verification(self) -> Verification:

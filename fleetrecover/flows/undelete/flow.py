@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import cached_property
 from typing import Any
 
@@ -104,8 +104,9 @@ class UndeleteReport:
     pauses: tuple[str, ...] = ()
     unpaused: str = ""
     pause_seconds: float | None = None
-    pause_steps: tuple[str, ...] = field(default=(), kw_only=True)
-    unjudged: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    pause_steps: tuple[str, ...] = ()
+    unjudged: bool = False
 
     @property
     def created_count(self) -> int:

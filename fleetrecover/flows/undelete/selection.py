@@ -6,7 +6,7 @@ It can miss other keys of the same deletion, and changes that were made just bef
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.diagnosis.suggestions import Rerun
@@ -50,9 +50,10 @@ class UndeleteOptions:
     more: tuple[Wanted, ...] = ()
     deletion: int = 0
     replace: bool = False
-    more_deletions: tuple[int, ...] = field(default=(), kw_only=True)
-    include: tuple[ObjectName, ...] = field(default=(), kw_only=True)
-    without_dependencies: bool = field(default=False, kw_only=True)
+    _: KW_ONLY
+    more_deletions: tuple[int, ...] = ()
+    include: tuple[ObjectName, ...] = ()
+    without_dependencies: bool = False
 
     @property
     def deletion_revisions(self) -> tuple[int, ...]:

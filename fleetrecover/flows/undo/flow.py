@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from itertools import takewhile
 from typing import Any
 
@@ -104,10 +104,11 @@ class UndoReport:
     outcomes: tuple[StepResult, ...] = ()
     notes: tuple[str, ...] = ()
     losses: Losses | None = None
-    changed_members: bool = field(default=True, kw_only=True)  # as `UndoPlan.changes_members`
-    is_available: bool | None = field(default=None, kw_only=True)  # at the end of an undo; None if that was not checked
-    lowered_revision: bool = field(default=False, kw_only=True)  # clients that watch have to be restarted
-    kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth, kw_only=True)
+    _: KW_ONLY
+    changed_members: bool = True  # as `UndoPlan.changes_members`
+    is_available: bool | None = None  # at the end of an undo; None if that was not checked
+    lowered_revision: bool = False  # clients that watch have to be restarted
+    kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
 
 
 def build_dry_run_report(plan: u.UndoPlan | CleanPlan) -> UndoReport:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
 
 from fleetrecover.commands.history import split_into_txn_batches
@@ -52,7 +52,8 @@ class Conflict:
     fingerprint: bytes = field(default=b"", repr=False)
     protected: str = ""
     steps: tuple[str, ...] = ()
-    parts: tuple[str, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    parts: tuple[str, ...] = ()
 
     @property
     def is_encrypted(self) -> bool:

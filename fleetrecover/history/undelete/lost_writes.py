@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover import bounds
 from fleetrecover.cluster.lineage import ForkPoint
@@ -59,8 +59,9 @@ class LostWrites:
     changed_and_gone: tuple[bytes, ...] = ()
     is_incomplete: bool = False
     blocked: tuple[bytes, ...] = ()
-    superseded: tuple[bytes, ...] = field(default=(), kw_only=True)
-    permissions: int = field(default=0, kw_only=True)
+    _: KW_ONLY
+    superseded: tuple[bytes, ...] = ()
+    permissions: int = 0
 
     @property
     def backup_location(self) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 
 from fleetrecover import bounds
@@ -110,15 +110,16 @@ class UndeletePlan:
     back: tuple[KeyWrite, ...] = ()
     races: bool = False
     lacks_data: bool = False
-    retained: frozenset[bytes] = field(default=frozenset(), kw_only=True)
-    grants: Mapping[bytes, str] = field(default_factory=dict, kw_only=True)
-    equal: tuple[KeyWrite, ...] = field(default=(), kw_only=True)
-    uids: Mapping[str, str] = field(default_factory=dict, kw_only=True)
-    adopted: frozenset[bytes] = field(default=frozenset(), kw_only=True)
-    kept: Mapping[bytes, tuple[str, ...]] = field(default_factory=dict, kw_only=True)
-    moments: Mapping[bytes, int] = field(default_factory=dict, kw_only=True)
-    companions: frozenset[bytes] = field(default=frozenset(), kw_only=True)
-    next_commands: tuple[Rerun, ...] = field(default=(), kw_only=True)
+    _: KW_ONLY
+    retained: frozenset[bytes] = frozenset()
+    grants: Mapping[bytes, str] = field(default_factory=dict)
+    equal: tuple[KeyWrite, ...] = ()
+    uids: Mapping[str, str] = field(default_factory=dict)
+    adopted: frozenset[bytes] = frozenset()
+    kept: Mapping[bytes, tuple[str, ...]] = field(default_factory=dict)
+    moments: Mapping[bytes, int] = field(default_factory=dict)
+    companions: frozenset[bytes] = frozenset()
+    next_commands: tuple[Rerun, ...] = ()
 
     def value_to_write(self, history: KeyHistory, write: KeyWrite, live_value: bytes = b"") -> bytes:
         """Return what one of the writes puts into the cluster. `live_value` is the value that it replaces."""

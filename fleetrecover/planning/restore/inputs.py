@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from typing import Any
 
 from fleetrecover.cluster.members import ClusterMember, host_of_url, peer_endpoint
@@ -43,10 +43,11 @@ class ChosenSnapshot:
     by_file_time: bool = False
     unchecked: bool = False
     encrypted: Mapping[str, int] = field(default_factory=dict, hash=False)
-    file: str = field(default="", kw_only=True, compare=False)  # the file that `name` has led to, if it says more
+    _: KW_ONLY
+    file: str = field(default="", compare=False)  # the file that `name` has led to, if it says more
     # The nodes `holders` can unpack the snapshot from `packed`.
-    packed: PackedDatabase | None = field(default=None, kw_only=True, compare=False)
-    holders: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
+    packed: PackedDatabase | None = field(default=None, compare=False)
+    holders: tuple[str, ...] = field(default=(), compare=False)
 
     @property
     def display_name(self) -> str:
@@ -85,11 +86,12 @@ class RestoreInputs:
     bump: int = 0
     journaled_revision: int = 0
     """Both are as in `RecoverOptions`."""
-    like_file: str | None = field(default=None, kw_only=True)
+    _: KW_ONLY
+    like_file: str | None = None
     """The path that was given as --like."""
-    without_tool: Mapping[str, str] = field(default_factory=dict, kw_only=True)
+    without_tool: Mapping[str, str] = field(default_factory=dict)
     """Why the snapshot cannot be restored with a host's image, by host."""
-    withdrawn_note: Mapping[str, Any] = field(default_factory=dict, kw_only=True)
+    withdrawn_note: Mapping[str, Any] = field(default_factory=dict)
     """The record of an open restore that has stopped no member, and that this one replaces."""
 
     @property
@@ -118,13 +120,12 @@ class RestorePlan:
     resumed: bool = False
     lost_objects: Losses | None = None  # set for the prompt only
     dropped: tuple[str, ...] = ()  # the members that have no host in the inventory, and will be members no more
-    leased: LeasedKeys | None = field(default=None, kw_only=True)  # set for the prompt only
-    hosts_unable_to_join: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
-    second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
-    dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
-    has_moved_data: bool = field(
-        default=False, kw_only=True
-    )  # an earlier attempt has, so some data may be the snapshot's
+    _: KW_ONLY
+    leased: LeasedKeys | None = None  # set for the prompt only
+    hosts_unable_to_join: tuple[str, ...] = ()  # as in `Plan`
+    second_cluster: tuple[str, ...] = ()  # as in `Plan`
+    dead: tuple[str, ...] = ()  # the hosts that were declared dead
+    has_moved_data: bool = False  # an earlier attempt has, so some data may be the snapshot's
 
     @property
     def steps(self) -> tuple[Step, ...]:

@@ -9,7 +9,7 @@ quorum without it, having no data or too little, are not started.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import server_directory
@@ -109,16 +109,15 @@ class UndoPlan:
     hides: str = ""
     instead: str = ""
     lost_objects: Losses | None = None  # set for the prompt only
-    leased: LeasedKeys | None = field(default=None, kw_only=True)  # set for the prompt only
+    _: KW_ONLY
+    leased: LeasedKeys | None = None  # set for the prompt only
     lowers_revision: bool = False  # the run had raised it
     blinds_watchers: bool = False
     was_available: bool | None = None  # whether a restore replaced a cluster that had quorum; None if not recorded
-    lowers_term: bool = field(default=False, kw_only=True)  # the run had raised it
-    later: tuple[str, ...] = field(default=(), kw_only=True)
-    changes_members: bool = field(default=True, kw_only=True)  # False if the run had stopped none and moved no data
-    raises_revision: bool = field(
-        default=False, kw_only=True
-    )  # it has the stage RAISE, so the revision does not go down
+    lowers_term: bool = False  # the run had raised it
+    later: tuple[str, ...] = ()
+    changes_members: bool = True  # False if the run had stopped none and moved no data
+    raises_revision: bool = False  # it has the stage RAISE, so the revision does not go down
 
     @property
     def discards_unknown_writes(self) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 
 from fleetrecover.cluster.instances import instance_noun_for
 from fleetrecover.cluster.lineage import is_original_data
@@ -20,7 +20,8 @@ class StartOrder:
 
     first: str | None = None
     not_these: Mapping[str, str] = field(default_factory=dict)
-    voters: int = field(default=0, kw_only=True, compare=False)  # in the data of `first`; 0 if unknown
+    _: KW_ONLY
+    voters: int = field(default=0, compare=False)  # in the data of `first`; 0 if unknown
 
 
 def decide_start_order(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts]) -> StartOrder:

@@ -13,7 +13,7 @@ import socket
 import threading
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
 from typing import Generic, TypeVar
 
@@ -82,11 +82,12 @@ class Target:
     asked: Query | None = field(default=None, compare=False)
     beyond_us: tuple[str, ...] = field(default=(), compare=False)
     undone: tuple[str, ...] = field(default=(), compare=False)
-    batch_mode: bool = field(default=False, compare=False, kw_only=True)
-    hash_known_hosts: bool = field(default=False, compare=False, kw_only=True)
-    is_gateway: bool = field(default=False, compare=False, kw_only=True)
-    connect_timeout: float = field(default=limits.CONNECT, compare=False, kw_only=True)
-    login_timeout: float = field(default=limits.CONNECT, compare=False, kw_only=True)
+    _: KW_ONLY
+    batch_mode: bool = field(default=False, compare=False)
+    hash_known_hosts: bool = field(default=False, compare=False)
+    is_gateway: bool = field(default=False, compare=False)
+    connect_timeout: float = field(default=limits.CONNECT, compare=False)
+    login_timeout: float = field(default=limits.CONNECT, compare=False)
 
     @property
     def session_timeout(self) -> float:

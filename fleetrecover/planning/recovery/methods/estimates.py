@@ -6,7 +6,7 @@ depend on disks and processors that nothing has measured.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass
 
 from fleetrecover.commands.bump import WITH_VALUES
 from fleetrecover.language import _, format_text
@@ -59,7 +59,8 @@ class TimeEstimates:
     direct: int = 0
     link: float = NETWORK
     entries: int = 0  # since the last snapshot
-    is_lone: bool = field(default=False, kw_only=True)  # a reseed would have no host but the survivor
+    _: KW_ONLY
+    is_lone: bool = False  # a reseed would have no host but the survivor
 
     @property
     def _total_bytes(self) -> int:
