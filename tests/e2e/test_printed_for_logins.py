@@ -218,17 +218,15 @@ def test_a_fault_of_the_ssh_configuration_is_reproduced(workstation, tmp_path):
     assert "the hook runs" in type_line(command_with("ssh -F", ran.err)).text
 
 
-@types("chmod go-w {}", "command -v ssh")
+@types("export FLEETRECOVER_SSH_CONFIG=none", "command -v ssh")
 def test_a_workstation_without_a_working_ssh_is_told_what_to_look_at(workstation, tmp_path, monkeypatch):
-    included, client = tmp_path / "included", tmp_path / "ssh"
-    included.touch()
-    included.chmod(0o666)
-    workstation.config.write_text(f"Include {included}\n")
+    client = tmp_path / "ssh"
+    workstation.config.write_text("ServerAliveInterval 30\n")
     with monkeypatch.context() as without_ssh:
         without_ssh.setenv("PATH", str(tmp_path))
-        [chmod] = workstation.advised("chmod ")
-    assert type_line(chmod).code == 0
-    assert workstation.gets_in()
+        [export] = workstation.advised("export ")
+    line = f"{export}; PATH={tmp_path} {shlex.join(workstation.tool.argv('diagnose'))}"
+    assert subprocess.run(line, shell=True, env=workstation.tool.environment, check=False).returncode == 0
     client.touch(mode=0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     assert str(client) in type_line(*workstation.advised("command ")).text
