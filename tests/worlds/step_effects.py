@@ -189,8 +189,6 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case s.HoldUnit():
             yield partial(_hold_unit, host, run)
         case s.StopUnit():
-            if step.blocks:
-                yield partial(_hold_unit, host, run)
             yield partial(_stop_unit, world, host, step)
         case s.ReleaseUnit():
             yield partial(_release_unit, world, host)
@@ -313,6 +311,8 @@ def _hold_unit(host: Host, run: str) -> None:
 
 
 def _stop_unit(world: World, host: Host, step: s.StopUnit) -> None:
+    if step.blocks:  # in the same script, which the node finishes even if the run is interrupted
+        _hold_unit(host, step.paths.run)
     assert host.unit is not None
     if not host.unit.held_by:
         raise _failed(host, "stop-unit: the unit is not blocked")
