@@ -753,18 +753,12 @@ def test_a_restore_that_was_killed_with_a_unit_blocked_is_open_until_its_undo() 
 
 
 @pytest.mark.parametrize("count", [1, 4])
-def test_ctrl_c_after_the_block_and_before_the_first_stop_unblocks_the_units(count: int) -> None:
+def test_after_ctrl_c_in_the_fence_exactly_the_stopped_members_units_are_blocked(count: int) -> None:
     world = broken_cluster("units")
     world.hazard = Hazard(count, "interrupt", when=lambda now: now.hosts[0].unit.held_by)
     assert type_in(world, RESTORE).code == 130
-    assert world.stops == 0 and not any(host.unit.held_by for host in world.hosts)
-
-
-def test_units_stay_blocked_once_a_member_is_stopped() -> None:
-    world = broken_cluster("units")
-    world.hazard = Hazard(1, "interrupt", when=lambda now: now.stops)
-    assert type_in(world, RESTORE).code == 130
-    assert all(host.unit.held_by for host in world.hosts)
+    assert world.stops > 0
+    assert [bool(host.unit.held_by) for host in world.hosts] == [host.process is None for host in world.hosts]
 
 
 def test_a_host_that_cannot_stage_the_snapshot_is_left_out_and_its_unit_is_stopped_too() -> None:
