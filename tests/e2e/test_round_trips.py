@@ -26,8 +26,8 @@ FOR_THE_BUMP = 16
 """Additional round trips of a revision bump: two more boots, and the patch with its read-back."""
 FOR_ROLLING_SNAPSHOTS = 3
 """RKE's snapshot container is started again at the end: the run's record is read, it is started, and it is checked."""
-FOR_RETENTION = 2
-"""Once the cluster takes writes, the snapshots that are ahead of it are marked, and the schedules are read."""
+FOR_RETENTION = 3
+"""Once the cluster takes writes, the new data is recorded, the snapshots ahead of it are marked, and the schedules are read."""
 
 
 @pytest.mark.slow
