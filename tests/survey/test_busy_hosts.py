@@ -1,7 +1,10 @@
 """A host that runs other things: its pods are not inspected, and a slow or oversize answer is called what it is."""
 
 import json
+import subprocess
+import sys
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 from rich.console import Console
@@ -9,7 +12,7 @@ from rich.console import Console
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.containers import inspect_etcd_containers
-from fleetrecover.commands.data_users import GUARD_FAILS, find_data_users, refuse_containers_on_data
+from fleetrecover.commands.data_users import GUARD_FAILS, find_data_users, parse_data_users, refuse_containers_on_data
 from fleetrecover.commands.shell import load_node_script
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import LoginFailed, TooMuch
@@ -95,6 +98,24 @@ def test_the_member_and_a_supervised_etcd_are_no_users_of_the_data():
     ]
     [user] = surveyed({"data-users": reply("\n".join(said), exit_code=71)}).node("etcd1").data_users
     assert (user.name, user.is_etcd) == ("rescue", True)
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.parametrize(
+    ("name", "directory", "exit_code"), [("etcd", "data", 71), ("etcd", "data2", 0), ("tar", "data", 0)]
+)
+def test_outside_the_containers_only_an_etcd_with_this_database_open_counts(
+    shell, tmp_path, name, directory, exit_code
+):
+    (tmp_path / name).symlink_to(Path(sys.executable).resolve())
+    database = tmp_path / directory / "member/snap/db"
+    database.parent.mkdir(parents=True)
+    guard = find_data_users(refuse_containers_on_data("docker", str(tmp_path / "data"), "")).command
+    waits = [tmp_path / name, "-c", "import sys; sys.stdin.read()"]
+    with database.open("w") as opened, subprocess.Popen(waits, stdin=subprocess.PIPE, stdout=opened) as user:
+        done = run(shell, guard, program(tmp_path / "bin", "docker", "true"))
+    assert done.returncode == exit_code, done.stderr
+    assert [each.id for each in parse_data_users(done.stdout.decode())] == ([str(user.pid)] if exit_code else [])
 
 
 @pytest.mark.parametrize("is_active", [False, True])
