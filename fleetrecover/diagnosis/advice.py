@@ -119,8 +119,6 @@ def _single_alarm_advice(survey: Survey, node: NodeFacts, kind: str) -> str:
         )
     if kind == "CORRUPT" and survey.same_content:
         return _("`{recover}` disarms it", recover=recover_command_for_content(survey))
-    if kind == "CORRUPT" and survey.hashes is None:  # as after the restore of a snapshot that has the alarm
-        return render_advice("`{recover}` compares the members' contents, and disarms it if they agree")
     if kind == "CORRUPT":
         return _("the members' contents could not be compared; make each of them reachable, then check again")
     return f"`{format_etcdctl_line(survey, node, 'alarm list')}`"

@@ -9,7 +9,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.facts import Hashes, Survey
+from fleetrecover.facts import Survey
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import FreeSpace
@@ -38,9 +38,7 @@ def test_the_alarm_corrupt_stays_until_the_members_were_compared() -> None:
     seen = alarmed("CORRUPT")
     both = with_node_facts(seen, "n1", alarms=("CORRUPT 1", "NOSPACE 1"))
     assert {diagnose(each, RecoverOptions()).remedy for each in (seen, both)} == {Remedy.NONE}
-    assert "`fleetrecover recover` compares" in alarm_advice(seen, seen.nodes[0], ["CORRUPT"])
-    tried = replace(seen, hashes=Hashes(30, {"n1": None}))
-    assert "could not be compared" in alarm_advice(tried, seen.nodes[0], ["CORRUPT"])
+    assert "could not be compared" in alarm_advice(seen, seen.nodes[0], ["CORRUPT"])
 
 
 def test_an_alarm_that_every_member_reports_is_one_finding() -> None:
