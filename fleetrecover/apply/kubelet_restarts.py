@@ -14,5 +14,5 @@ class KubeletRestarts:
 
     restarted: list[str] = field(default_factory=list)
     failed: dict[str, RemoteError] = field(default_factory=dict)
-    spared: dict[str, str] = field(default_factory=dict)  # why, and the line that restarts it
+    spared: dict[str, str] = field(default_factory=dict)  # what the operator is told
     turn: threading.Lock = field(default_factory=threading.Lock)

@@ -215,12 +215,14 @@ def _spare_kubelet(driver: Driver, node: str, reason: str) -> None:
     """Record for the run's ending that a kubelet is not restarted, and say so once."""
     if node in driver.kubelets.spared or node in driver.kubelets.failed:
         return
-    driver.kubelets.spared[node] = _(
-        "The kubelet on {node} was not restarted, because it might not start again: {reason}. It can delay a pod by "
-        "up to {minutes} minutes. Check its settings, then restart it with `{restart}`",
-        node=node,
-        reason=reason,
-        minutes=limits.KUBELET_BACK_OFF // 60,
-        restart=format_ssh_command(driver, node, manual.restart_unit(KUBELET)),
+    advice = _(
+        "The kubelet on {node} was not restarted, because it might not start again: {reason}", node=node, reason=reason
     )
-    driver.events.note(driver.kubelets.spared[node])
+    if not driver.kubelets.failed:  # otherwise the failed one comes first, and this one may share its fault
+        advice += _(
+            ". It can delay a pod by up to {minutes} minutes. Check its settings, then restart it with `{restart}`",
+            minutes=limits.KUBELET_BACK_OFF // 60,
+            restart=format_ssh_command(driver, node, manual.restart_unit(KUBELET)),
+        )
+    driver.kubelets.spared[node] = advice
+    driver.events.note(advice)

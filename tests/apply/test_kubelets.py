@@ -117,7 +117,8 @@ def test_after_one_kubelet_has_failed_no_other_is_restarted():
     start_dependents(run.driver, s.StartStopped("n2", PATHS, "/d", ()), ["kube-apiserver"])
     run.driver.call_step_handler(s.StartDelayed("n3", PATHS, "/d", ("kube-apiserver",)))
     assert (run.restarted, run.killed, run.hosts_sent("kill THEIR")) == (["n1"], ["n1"], ["n2"])
-    assert "the kubelet on n1 has failed" in run.driver.kubelets.spared["n3"]
+    advice = run.driver.kubelets.spared["n3"]
+    assert "the kubelet on n1 has failed" in advice and "systemctl" not in advice
 
 
 def test_parallel_lanes_lose_only_one_kubelet():
