@@ -67,7 +67,7 @@ def compare_backups_with_cluster(survey: Survey, run: str, *, originals_only: bo
         if data.has_v2_keys and all(status.cluster_id != data.cluster_id for status in survey.healthy_statuses):
             v2_hosts.append(node.name)
         if _is_lead_a_bump(data, found):
-            found = _compare_backup_by_keys(data)
+            found = _compare_without_revisions(data, found)
         reason = (
             found.reason if found.order is Order.UNKNOWN else _describe_unmatched_backup_keys(survey, run, data, found)
         )
@@ -91,10 +91,10 @@ def _is_lead_a_bump(data: KeptData, lead: Comparison) -> bool:
     return lead.revisions > max(data.index or data.applied or 0, BUMP_STEP // 2)
 
 
-def _compare_backup_by_keys(data: KeptData) -> Comparison:
-    """Compare a backup whose revision says nothing about its writes."""
+def _compare_without_revisions(data: KeptData, lead: Comparison) -> Comparison:
+    """Compare a backup whose revision says nothing about its writes. Its keys and its log must both show no loss."""
     if data.unmatched == 0 and data.differs is None and not _has_unapplied_writes(data):
-        return Comparison(Order.BEHIND)
+        return Comparison(Order.AHEAD, entries=lead.entries) if lead.entries else Comparison(Order.BEHIND)
     reason = _("its revision was raised, and its latest writes could not be found in the running cluster")
     return Comparison(Order.UNKNOWN, reason=reason)
 

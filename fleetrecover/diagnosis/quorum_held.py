@@ -13,8 +13,8 @@ from fleetrecover.cluster.histories import (
     hosts_discarded_by_run,
 )
 from fleetrecover.cluster.instances import find_current_instance, find_renamed_instance
+from fleetrecover.cluster.interrupted import list_idle_undos
 from fleetrecover.cluster.members import ClusterMember, live_members
-from fleetrecover.cluster.open_undos import list_idle_undos
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.removed_members import find_split_brain_sides
 from fleetrecover.cluster.runs import ActiveRun, can_undo

@@ -15,9 +15,9 @@ from functools import partial
 from fleetrecover import limits
 from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.instances import derive_instance_from_peer, own_container_in_fleet
+from fleetrecover.cluster.interrupted import resolve_open_undos
 from fleetrecover.cluster.leaders import unhealthy_nodes_with_leader
 from fleetrecover.cluster.members import peer_addresses
-from fleetrecover.cluster.open_undos import resolve_open_undos
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch

@@ -533,3 +533,8 @@ def test_a_bump_that_was_undone_is_no_loss_but_a_write_on_top_of_it_is(part, mor
 def test_a_large_lead_that_the_log_can_hold_is_a_number_of_writes() -> None:
     entries = dict.fromkeys(("index", "commit", "written"), 9_000_000)
     assert beyond(data(revision=8_000_020, **entries)).revisions == 8_000_000
+
+
+def test_a_backup_with_an_undone_bump_is_still_ahead_by_its_log_entries() -> None:
+    entries = dict.fromkeys(("index", "commit", "written"), 35)
+    assert count(beyond(data(revision=6 * 10**12, **entries))) == (0, 5)

@@ -35,8 +35,8 @@ import fleetrecover.snapshots.advice
 import fleetrecover.snapshots.fuller
 import fleetrecover.survey.verify
 from fleetrecover.cluster.host_names import with_local_host_names
+from fleetrecover.cluster.interrupted import resolve_open_undos
 from fleetrecover.cluster.lineage import last_written_term
-from fleetrecover.cluster.open_undos import resolve_open_undos
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis

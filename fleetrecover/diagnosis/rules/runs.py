@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Protocol
 
+from fleetrecover.cluster.interrupted import has_undo_changed_hosts, list_idle_undos, list_unread_hosts
 from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.cluster.open_undos import has_undo_changed_hosts, list_idle_undos, list_unread_hosts
 from fleetrecover.cluster.runs import ActiveRun, RunState, find_open_run, list_runs, run_by_id
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.result import Diagnosis, build_blocked_diagnosis

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from fleetrecover.cluster.interrupted import list_idle_undos
 from fleetrecover.cluster.obstacles import cannot_write_run_files
-from fleetrecover.cluster.open_undos import list_idle_undos
 from fleetrecover.cluster.runs import Run, run_paths
 from fleetrecover.cluster.supervisors import dependent_names_of
 from fleetrecover.commands.paths import DEFAULT_DATA

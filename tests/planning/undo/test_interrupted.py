@@ -6,8 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.interrupted import mark_stale_runs_finished
-from fleetrecover.cluster.open_undos import resolve_open_undos
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished, resolve_open_undos
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
