@@ -33,8 +33,8 @@ from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import without_unreachable_hosts
 from fleetrecover.snapshots.catalogue import (
     S3,
+    AgeOrder,
     Catalogue,
-    Order,
     SnapshotCopy,
     SnapshotState,
     describe_listing_problems,
@@ -159,8 +159,8 @@ def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[s
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files = [file for file in files if not _is_being_written(survey, file)]
     latest = {}
-    for file in reversed(sort_newest_first(files, furthest_ahead_clock_time(survey), Order.BY_FILE)):
-        written = file.time_in(Order.BY_FILE)
+    for file in reversed(sort_newest_first(files, furthest_ahead_clock_time(survey), AgeOrder.BY_FILE)):
+        written = file.time_in(AgeOrder.BY_FILE)
         taken = written.timestamp()
         if file.is_in_bucket:  # the server's clock limits what a wrong clock has put into the name
             taken = min(taken, file.mtime)

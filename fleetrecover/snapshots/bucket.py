@@ -30,7 +30,7 @@ from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.bucket_search import BucketSearch, rank_objects
-from fleetrecover.snapshots.catalogue import S3, Order, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.catalogue import S3, AgeOrder, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.store import (
     ContentCache,
     StoreError,
@@ -219,7 +219,7 @@ class BucketStore:
                         self._etags[url] = each.get("ETag", "")
                         at = each["LastModified"].timestamp()
                         found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
-        return rank_objects(found, Order.BY_NAME)
+        return rank_objects(found, AgeOrder.BY_NAME)
 
     def _fetch_object_metadata(self, url: str) -> dict[str, str] | None:
         """Return an object's metadata, or None if it does not exist."""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.catalogue import (
-    Order,
+    AgeOrder,
     SnapshotCopy,
     SnapshotState,
     is_series_of_one_cluster,
@@ -14,7 +14,7 @@ from fleetrecover.snapshots.catalogue import (
 )
 
 
-def rank_objects(objects: Sequence[SnapshotCopy], order: Order) -> list[SnapshotCopy]:
+def rank_objects(objects: Sequence[SnapshotCopy], order: AgeOrder) -> list[SnapshotCopy]:
     """Return the objects latest first. No snapshot was taken after its upload, whatever clock has named it."""
     return sorted(
         objects,
@@ -32,7 +32,7 @@ class BucketSearch:
     def __init__(self, objects: Sequence[SnapshotCopy], count: int, names: Sequence[str]) -> None:
         self.seen: dict[str, SnapshotCopy] = {}
         self._count = count
-        self._rankings = [rank_objects(objects, order) for order in Order]
+        self._rankings = [rank_objects(objects, order) for order in AgeOrder]
         self._series = {file.path: series_of_name(file.name) for file in objects}
         self._names = set(map(strip_archive_suffix, names))
         self._own_series = set(map(series_of_name, names))
@@ -69,7 +69,7 @@ class BucketSearch:
                 return True
             return file.is_snapshot and not self._found
 
-        return rank_objects(list(filter(is_relevant, self.seen.values())), Order.BY_NAME)
+        return rank_objects(list(filter(is_relevant, self.seen.values())), AgeOrder.BY_NAME)
 
     def _list_unseen_before(self, count: int) -> list[SnapshotCopy]:
         """Return the objects left to inspect that, in either order, fewer than `count` of the cluster's precede."""

@@ -61,7 +61,7 @@ AHEAD = timedelta(seconds=CLOCK_SKEW)
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
 
 
-class Order(Enum):
+class AgeOrder(Enum):
     """The two witnesses of a snapshot's age. Neither decides alone: a name's date may be fixed, and a file may be a copy."""
 
     BY_NAME = auto()
@@ -124,9 +124,9 @@ class SnapshotCopy:
         """The time that its name gives, else the file's modification time."""
         return date_by_name(self.name, self.mtime) or datetime.fromtimestamp(self.mtime, UTC)
 
-    def time_in(self, order: Order) -> datetime:
+    def time_in(self, order: AgeOrder) -> datetime:
         """Return its time by one witness. Both give the time in an exact name, and the file's for a name without a date."""
-        if order is Order.BY_NAME or _has_exact_time(self.name):
+        if order is AgeOrder.BY_NAME or _has_exact_time(self.name):
             return self.time
         return datetime.fromtimestamp(self.mtime, UTC)
 
@@ -165,9 +165,9 @@ class SnapshotRow:
     @property
     def time(self) -> datetime:
         """The earliest time of any copy, since a copy is newer than its original."""
-        return self.time_in(Order.BY_NAME)
+        return self.time_in(AgeOrder.BY_NAME)
 
-    def time_in(self, order: Order) -> datetime:
+    def time_in(self, order: AgeOrder) -> datetime:
         """Return the earliest time of any copy by one witness."""
         return min(file.time_in(order) for file in self.files)
 
@@ -328,7 +328,10 @@ def is_series_of_one_cluster(name: str) -> bool:
 
 
 def find_newest_in_order(
-    rows: Iterable[SnapshotRow], now: datetime, order: Order, states: Sequence[SnapshotState] = (SnapshotState.WHOLE,)
+    rows: Iterable[SnapshotRow],
+    now: datetime,
+    order: AgeOrder,
+    states: Sequence[SnapshotState] = (SnapshotState.WHOLE,),
 ) -> SnapshotRow | None:
     """Return this cluster's newest snapshot in one of `states`, by one witness."""
     own = [row for row in rows if row.state in states and not row.is_from_other_cluster]
@@ -340,7 +343,7 @@ def _find_newest_intact(rows: Sequence[SnapshotRow], now: datetime) -> SnapshotR
 
     Only these two are compared, because after a restore an old snapshot can have the highest revision of all.
     """
-    candidates = [row for order in Order if (row := find_newest_in_order(rows, now, order))]
+    candidates = [row for order in AgeOrder if (row := find_newest_in_order(rows, now, order))]
     return max(candidates, key=lambda row: row.first_copy.revision or 0, default=None)
 
 
@@ -354,13 +357,13 @@ def describe_cut_listing(nodes: Sequence[str]) -> str:
 
 
 def age_sort_key(
-    now: datetime, order: Order = Order.BY_NAME
+    now: datetime, order: AgeOrder = AgeOrder.BY_NAME
 ) -> Callable[[SnapshotRow], tuple[bool, datetime, datetime, str]]:
     """Return the sort key for oldest first. The other witness breaks ties, and then the name.
 
     A time in the future is a wrong clock's, and sorts as oldest.
     """
-    other = Order.BY_FILE if order is Order.BY_NAME else Order.BY_NAME
+    other = AgeOrder.BY_FILE if order is AgeOrder.BY_NAME else AgeOrder.BY_NAME
 
     def key(row: SnapshotRow) -> tuple[bool, datetime, datetime, str]:
         time = row.time_in(order)
@@ -435,7 +438,7 @@ def _select_latest(catalogue: Catalogue) -> SnapshotRow | None:
     """Return the latest snapshot, or a row that has to be read before the latest is known."""
     states = (SnapshotState.WHOLE, SnapshotState.NOT_READ)
     candidates = []
-    for order in Order:
+    for order in AgeOrder:
         newest = find_newest_in_order(catalogue.rows, catalogue.now, order, states)
         if newest is None:
             return None

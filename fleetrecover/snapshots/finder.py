@@ -22,8 +22,8 @@ from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot_from_s3
 from fleetrecover.snapshots.catalogue import (
     S3,
+    AgeOrder,
     Catalogue,
-    Order,
     SnapshotCopy,
     SnapshotRow,
     SnapshotState,
@@ -153,7 +153,7 @@ class SnapshotFinder:
             file = row.first_copy
             if row.state not in (SnapshotState.DAMAGED, SnapshotState.UNREADABLE) or row.is_from_other_cluster:
                 continue
-            is_later = wanted == "latest" and any(row.time_in(order) > chosen.time_in(order) for order in Order)
+            is_later = wanted == "latest" and any(row.time_in(order) > chosen.time_in(order) for order in AgeOrder)
             if is_later:
                 is_better = file.is_snapshot or series_of_name(file.name) == series
             else:
@@ -254,7 +254,7 @@ def _unopened_node_files(found: Catalogue) -> list[SnapshotCopy]:
 def _next_possible_original(found: Catalogue) -> SnapshotCopy | None:
     """Return the newest unopened file, if the latest snapshot may be or is a copy of an older one, whose time then counts."""
     unopened = [SnapshotRow((file,)) for file in _unopened_node_files(found)]
-    for order in Order:
+    for order in AgeOrder:
         newest, age = find_newest_in_order(found.rows, found.now, order), age_sort_key(found.now, order)
         if newest is None or not unopened:
             return None

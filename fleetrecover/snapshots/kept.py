@@ -28,7 +28,7 @@ from fleetrecover.model import Host, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import probe_hosts
-from fleetrecover.snapshots.catalogue import Order, SnapshotCopy, has_time_of_day, is_written_once
+from fleetrecover.snapshots.catalogue import AgeOrder, SnapshotCopy, has_time_of_day, is_written_once
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
@@ -109,7 +109,7 @@ def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, h
         if file.name in marks and not file.is_kept and (file.size, file.mtime, _original_name(file.name)) not in handled
     )
     ahead: dict[str, SnapshotCopy] = {}
-    for order in Order:
+    for order in AgeOrder:
         opened = store.open_newest(replace(listed, files=unkept), len(unkept), [order])
         ahead |= {file.path: file for file in _take_while_ahead(survey, opened, marks)}
     return sorted(ahead.values(), key=lambda file: file.revision or 0, reverse=True)

@@ -7,7 +7,7 @@ from datetime import datetime
 from functools import cache
 
 from fleetrecover.snapshots.catalogue import (
-    Order,
+    AgeOrder,
     SnapshotCopy,
     SnapshotRow,
     SnapshotState,
@@ -18,7 +18,7 @@ from fleetrecover.snapshots.catalogue import (
 _UNDAMAGED = (SnapshotState.WHOLE, SnapshotState.UNCHECKED, SnapshotState.NOT_READ)
 
 
-def sort_newest_first(files: Iterable[SnapshotCopy], now: datetime, order: Order) -> list[SnapshotCopy]:
+def sort_newest_first(files: Iterable[SnapshotCopy], now: datetime, order: AgeOrder) -> list[SnapshotCopy]:
     """Return the files as `age_sort_key` ranks their rows."""
     age = age_sort_key(now, order)
     return sorted(files, key=lambda file: (age(SnapshotRow((file,))), file.mtime), reverse=True)
@@ -31,7 +31,7 @@ def open_newest_snapshots(
     count: int = 1,
     *,
     usable: Collection[SnapshotState] = _UNDAMAGED,
-    orders: Iterable[Order] = Order,
+    orders: Iterable[AgeOrder] = AgeOrder,
 ) -> Iterator[SnapshotCopy]:
     """Open the files newest first, and yield the snapshots until `count` of them are `usable` in each order.
 

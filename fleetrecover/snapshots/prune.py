@@ -23,8 +23,8 @@ from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import (
     K3S_PREFIX,
+    AgeOrder,
     Catalogue,
-    Order,
     SnapshotCopy,
     SnapshotRow,
     SnapshotState,
@@ -103,7 +103,7 @@ def select_expired_snapshots(
     # Only the operator deletes what a run has kept. It need not be ahead any more, as after an undo.
     kept_by_runs = {row for row in intact if row not in lost and any(file.is_kept for file in row.files)}
     retained |= kept_by_runs
-    for order in Order:
+    for order in AgeOrder:
         retained |= _select_latest_of_each_series(intact, max(1, retain_count), period, now, order)
     # A wrong clock or a local time can make the snapshot with the latest data look old.
     current = [row for row in intact if row not in lost and row not in kept_by_runs]
@@ -111,7 +111,7 @@ def select_expired_snapshots(
         retained.add(max(current, key=lambda row: (_revision_of(row), row in retained)))
     if retain_seconds:
         old = now - timedelta(seconds=retain_seconds)
-        retained.update(row for row in intact if any(row.time_in(order) >= old for order in Order))
+        retained.update(row for row in intact if any(row.time_in(order) >= old for order in AgeOrder))
     old_ones = [row for row in intact if row not in retained]
     ahead = tuple(row for row in old_ones if row in lost)
     left = tuple(row for row in old_ones if row not in lost and row in spared)
@@ -133,7 +133,7 @@ def _is_ahead(row: SnapshotRow, revision: int | None, marks: Marks) -> bool:
 
 
 def _select_latest_of_each_series(
-    rows: Sequence[SnapshotRow], count: int, period: int, now: datetime, order: Order
+    rows: Sequence[SnapshotRow], count: int, period: int, now: datetime, order: AgeOrder
 ) -> set[SnapshotRow]:
     latest: set[SnapshotRow] = set()
     for key, series in _group_by_series(rows).items():
@@ -145,7 +145,7 @@ def _select_latest_of_each_series(
 
 
 def _select_latest_of_each_host(
-    series: Sequence[SnapshotRow], count: int, now: datetime, order: Order
+    series: Sequence[SnapshotRow], count: int, now: datetime, order: AgeOrder
 ) -> list[SnapshotRow]:
     """Return each host's latest rows if the names differ by host, as those of RKE's timers, k3s and cron jobs do.
 
@@ -215,7 +215,7 @@ def has_generated_name(row: SnapshotRow) -> bool:
 
 
 def group_by_point_in_time(
-    rows: Iterable[SnapshotRow], period: int, now: datetime, order: Order = Order.BY_NAME
+    rows: Iterable[SnapshotRow], period: int, now: datetime, order: AgeOrder = AgeOrder.BY_NAME
 ) -> list[list[SnapshotRow]]:
     """Group the rows by point in time, latest first. Rows dated after `now` come last.
 

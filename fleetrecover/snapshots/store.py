@@ -25,7 +25,7 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
-from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, Order, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, AgeOrder, SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.snapshots.inspection import (
     inspect_bare_snapshot,
     inspect_node_snapshot,
@@ -341,7 +341,7 @@ class HostStore:
         return found
 
     def open_newest(
-        self, directory: commands.SnapshotDirectory, count: int, orders: Iterable[Order] = Order
+        self, directory: commands.SnapshotDirectory, count: int, orders: Iterable[AgeOrder] = AgeOrder
     ) -> Iterator[SnapshotCopy]:
         """Inspect the directory's files as `open_newest_snapshots` does, while the caller asks for more."""
         reader = NodeReader(self.host, self.transport)
@@ -352,7 +352,7 @@ class HostStore:
         # A directory full of other files must not delay a recovery from a WAL.
         depth = None if self.above is None else count + _HEADS
         rows = [self._unopened_row(file) for file in distinct]
-        ranked = list(dict.fromkeys(row for order in Order for row in sort_newest_first(rows, now, order)[:depth]))
+        ranked = list(dict.fromkeys(row for order in AgeOrder for row in sort_newest_first(rows, now, order)[:depth]))
         places = {row.path: place for place, row in enumerate(ranked)}
         useless: list[SnapshotCopy] = []
 

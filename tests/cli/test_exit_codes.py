@@ -230,7 +230,7 @@ def test_an_undo_ends_with_what_the_cluster_needs_next(
     run: Any, monkeypatch: pytest.MonkeyPatch, result: dict[str, Any], code: int, step: str
 ) -> None:
     done = UndoReport(**{"run": "r1", "outcome": "undone", "nodes": ("etcd1",), "is_available": True, **result})
-    monkeypatch.setattr("fleetrecover.flows.undo.flow.undo_run", lambda *_: done)
+    monkeypatch.setattr("fleetrecover.flows.undo.flow.undo_run", lambda *_, **__: done)
     ended, out, _ = run(*NOBODY, "undo", "--last")
     assert (ended, "Next:" in out) == (code, bool(step))
     assert "r1" in out and step in out.partition("Next:")[2]

@@ -74,7 +74,7 @@ def test_unpacked_temporary_files_are_removed(tmp_path: Path, monkeypatch: pytes
 @pytest.mark.parametrize(
     ("name", "data", "why"),
     [
-        ("cut.gz", gzip.compress(WHOLE)[:-20], "truncated"),
+        ("cut.gz", gzip.compress(WHOLE)[:-20], "damaged gzip"),
         ("damaged.gz", gzip.compress(WHOLE)[:40] + b"!" * 40 + gzip.compress(WHOLE)[80:], "damaged gzip"),
         ("pki.bundle.tar.gz", gzip.compress(b"./etc/kubernetes" + bytes(1000)), "does not contain an etcd database"),
         ("empty.zip", zip_of(), "the zip is empty"),

@@ -207,7 +207,7 @@ def test_every_write_is_saved(pasts, hosts, version, name):
     node = hosts.examine()
     assert row.says in node.damage and bool(row.says) == bool(node.damage)
     assert (node.pair and node.pair.base.kind) == row.base
-    assert (node.pair is None or not node.pair.doubts) is row.certain
+    assert (node.pair is None or not node.pair.data_loss_risks) is row.certain
     assert hosts.served(node, version) == past.state
 
 
@@ -223,7 +223,7 @@ def test_a_destroyed_leaf_is_cut_out_only_on_request(pasts, hosts, version):
     assert (refused.pair, refused.db) == (None, None)
     assert "1 destroyed page" in refused.check.last_resort
     node = hosts.examine(accept_damage=True)
-    assert refused.check.last_resort.startswith(node.pair.doubts[0]) and not refused.check.lost_keys
+    assert refused.check.last_resort.startswith(node.pair.data_loss_risks[0]) and not refused.check.lost_keys
     revision, keys = hosts.served(node, version)
     assert revision == past.state[0]
     assert keys.items() <= past.state[1].items()
@@ -757,7 +757,7 @@ def outcome_of(pasts, directory, seed, version, history):
         return "refused without --accept-damage" if node.check and node.check.last_resort else "refused"
     if node.pair is None and node.db is None:  # etcd rebuilds it from entry 1, as after a plain start
         (hosts.members["n1"] / "snap/db").touch()
-    doubted = node.database_doubt or (node.pair is not None and node.pair.doubts)
+    doubted = node.database_doubt or (node.pair is not None and node.pair.data_loss_risks)
     if hosts.served(node, version) == past.state:
         return "complete, but not called so" if doubted else "complete"
     assert not all_there and doubted, f"seed {seed} is silently short"

@@ -128,7 +128,7 @@ def test_an_unsuitable_terminal_gets_plain_lines(environment: dict[str, str], dr
 with show_live_view(waits, ["etcd1"]):
     key = waits.begin("etcd1", "no answer yet", asked="running machine", limit=60.0)
     clock.now = 5.0
-    waits.tick()
+    waits.report_slow_waits()
     look()
 """,
         environment=environment,
