@@ -32,6 +32,13 @@ BOOTSTRAP_TERM = 1
 _ID = re.compile(r"[0-9a-f]{1,16}")
 # Size limits in bytes for one member's JSON, the v2 store of a .snap, and a ConfState.
 MAX_JSON = 1 << 20
+LEARNERS_SINCE = (3, 4)
+"""The first version with learners."""
+PROMOTION_SINCE = (3, 4, 4)
+"""The first version that promotes a learner beside a single voter (etcd-io/etcd#11633)."""
+FORGETS_PROMOTIONS = ((3, 5, 0), (3, 5, 20))
+"""From the first of these versions until the second, a promoted member stays a learner in the database (etcd-io/etcd#19557)."""
+
 MAX_STORE = bounds.STORE
 MAX_CONF_STATE = 1 << 16
 ACTIONS = {ADD: "add", REMOVE: "remove", UPDATE: "update", ADD_LEARNER: "add-learner"}

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from fleetrecover.etcd.membership import FORGETS_PROMOTIONS, PROMOTION_SINCE
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.client import EtcdFailed
 from fleetrecover.lab.layout import HostSpec
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _
-from fleetrecover.planning.recovery.join import FORGETS_PROMOTIONS, PROMOTION_SINCE
 from fleetrecover.util.text import parse_version_numbers
 
 _TURN = 90.0

@@ -79,7 +79,8 @@ class StartDelayed(Step):
         )
         sent = [restart_running_kubelet(), restart_delayed_containers(self.names)]
         explained = build_explanation(title, sent, _("it has exited, and was not stopped on purpose"), "")
-        commands = (f"{explained.commands[0]}   (on RKE: docker restart NAME)",)
+        on_rke = restart_delayed_containers(["NAME"]).command.display_text
+        commands = (f"{explained.commands[0]}   (on RKE: {on_rke})",)
         return replace(explained, commands=commands, outline=commands)
 
 

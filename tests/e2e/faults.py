@@ -7,6 +7,10 @@ from __future__ import annotations
 
 import os
 import random
+import subprocess
+import tempfile
+
+import pytest
 
 from fleetrecover.lab import Lab
 from tests.conftest import SEED
@@ -21,6 +25,18 @@ def killed(lab: Lab, point: Point, *words: str) -> None:
     fault = Fault(lab.name, point=point, kind="kill", moment="after")
     code, said = matrix.run(lab, fault, *words, "--yes", lab.name)
     assert code == -9, said
+
+
+def killed_in_0_11_0(lab, point, *words):
+    """The same with that release, which is taken from the repository."""
+    archive = ["git", "-C", matrix.ROOT, "archive", "5494d1e1", "fleetrecover", "tests"]
+    released = subprocess.run(archive, capture_output=True, check=False)
+    if released.returncode:
+        pytest.skip("this checkout lacks the commit of 0.11.0")
+    with tempfile.TemporaryDirectory() as directory, pytest.MonkeyPatch.context() as patch:
+        subprocess.run(["tar", "-x", "-C", directory], input=released.stdout, check=True)
+        patch.setattr(matrix, "ROOT", directory)
+        killed(lab, point, *words)
 
 
 def some_version(of: str) -> str:

@@ -5,7 +5,7 @@ import os
 import pytest
 import yaml
 
-from fleetrecover.commands.pods import MANIFESTS
+from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual

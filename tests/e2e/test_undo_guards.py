@@ -7,7 +7,7 @@ import pytest
 from fleetrecover.lab import systemd
 from tests.e2e.advice import quoted
 from tests.e2e.conditions import etcd_exits
-from tests.e2e.faults import killed
+from tests.e2e.faults import killed, killed_in_0_11_0
 from tests.e2e.outages import miss_a_write
 from tests.e2e.snapshots import content, destroy, restored, saved
 from tests.harness.faulty import Point
@@ -65,7 +65,7 @@ def test_recover_unblocks_the_unit_that_an_idle_undo_has_blocked_and_restarts_no
     try:
         manage(lab, MAKES)
         restore_older_snapshot(lab, tool)
-        killed(lab, Point("HoldUnit", "etcd1", "hold-unit"), "undo", "--last")
+        killed_in_0_11_0(lab, Point("HoldUnit", "etcd1", "hold-unit"), "undo", "--last")
         written, process = lab.client().fill("/since/", 20), lab.shell("etcd1", "docker inspect -f {{.State.Pid}} etcd")
         diagnosed = tool.run("diagnose")
         assert "will cancel the interrupted undo" in " ".join(diagnosed.out.split()), diagnosed.out

@@ -530,6 +530,9 @@ def _units() -> Iterator[Made]:
     for count in (0, 1, 3):
         targets = [(f"c{n}", f"etcd.kept{n}", bool(n)) for n in range(count)]
         yield f"stop_unit {count}", units.stop_unit("docker", PLAIN, "etcd.service", "etcd", targets)
+    stop = units.stop_unit("docker", PLAIN, "etcd.service", "etcd", [])
+    yield "block_and_stop_unit", units.block_and_stop_unit(PLAIN, "etcd.service", stop)
+    yield "settle_dependent_units", units.settle_dependent_units()
 
 
 def _wal_dir() -> Iterator[Made]:

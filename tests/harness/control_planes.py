@@ -1,6 +1,7 @@
 """More control planes than the one that the lab starts."""
 
-from fleetrecover.lab.control_plane import SSL, STARTUP, create_api_client, start_containers
+from fleetrecover.lab.control_plane import STARTUP, create_api_client, start_containers
+from fleetrecover.lab.rke import SSL
 from fleetrecover.lab.system import wait_until
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from fleetrecover.cluster.options import Remedy
@@ -76,8 +78,9 @@ def test_recover_cancels_an_idle_undo_and_keeps_the_writes_since(prepare, lost) 
 
 def test_diagnose_names_an_idle_undo_and_recover_stops_no_member_for_it() -> None:
     world = restored_with_units()
-    cancel_undo(world)
-    assert world.hosts[0].unit.held_by
+    run = cancel_undo(world)
+    first = world.hosts[0]
+    first.unit = replace(first.unit, held_by=run, was_active=True)  # as an undo of 0.11.0 has left it
     [diagnosis] = type_in(world, Command("diagnose")).diagnoses
     assert diagnosis.remedy is Remedy.FINISH and "undo-idle" in {each.code for each in diagnosis.findings}
     stops = world.stops

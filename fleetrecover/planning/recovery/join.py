@@ -20,6 +20,7 @@ from fleetrecover.cluster.versions import OLDEST, data_version_of_node, etcd_ver
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.rules.prerequisites import peer_trust_findings
 from fleetrecover.errors import Refused, Unsupported
+from fleetrecover.etcd.membership import FORGETS_PROMOTIONS, LEARNERS_SINCE, PROMOTION_SINCE
 from fleetrecover.facts import Definition, NodeFacts, Role, Survey
 from fleetrecover.language import _, format_text
 from fleetrecover.planning.context import PlanContext
@@ -51,13 +52,6 @@ from fleetrecover.steps import (
     build_stage,
 )
 from fleetrecover.util.text import parse_version_numbers
-
-LEARNERS_SINCE = (3, 4)
-"""The first version with learners."""
-PROMOTION_SINCE = (3, 4, 4)
-"""The first version that promotes a learner beside a single voter (etcd-io/etcd#11633)."""
-FORGETS_PROMOTIONS = ((3, 5, 0), (3, 5, 20))
-"""From the first of these versions until the second, a promoted member stays a learner in the database (etcd-io/etcd#19557)."""
 
 
 def update_peer_urls_step(

@@ -196,3 +196,45 @@ while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
 done
 undo: systemctl start etcd.service when the unit is released, if it was running
 
+=== block_and_stop_unit
+stop-unit: at most 250.0 s, 8388608 bytes, exit codes 0
+shown: write /etc/systemd/system/etcd.service.d/50-fleetrecover.conf: AssertPathExists=!/d.keep/r1/fenced; systemctl daemon-reload; systemctl stop etcd.service
+set -eu
+# the first 24 lines are those of hold_unit
+set -eu
+export LC_ALL=C
+systemctl show -p DropInPaths -- etcd.service | grep -qF /etc/systemd/system/etcd.service.d/50-fleetrecover.conf || exit 76
+[ -e /d.keep/r1/fenced ] || exit 76
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
+
+record_dependents etcd.service
+systemctl stop -- etcd.service
+case $(systemctl show -p ActiveState -- etcd.service | sed 's/^ActiveState=//') in inactive|failed) ;; *) exit 78 ;; esac
+n=0
+while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
+  case $said in none) ;; *) exit 79 ;; esac
+  n=$((n + 1)); [ "$n" -le 20 ] || exit 79
+  sleep 1
+done
+undo: rm /etc/systemd/system/etcd.service.d/50-fleetrecover.conf; systemctl daemon-reload; systemctl start etcd.service when the unit is released, if it was running
+
+=== settle_dependent_units
+settle-dependents: at most 120.0 s, 8388608 bytes, exit codes 0
+shown: systemctl start UNIT, for each that was stopped along with etcd
+set -eu
+export LC_ALL=C
+flush_dependents() {
+sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+}
+FR_UNIT_DIR=/etc/systemd/system FR_DEPENDENTS=fleetrecover-stopped FR_READY=20
+… unit-dependents.sh
+
+for record in /etc/systemd/system/*.d/fleetrecover-stopped; do
+  unit=${record%.d/*}; settle_dependents "${unit##*/}"
+done
+undo: -
+
