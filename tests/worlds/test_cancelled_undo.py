@@ -87,6 +87,14 @@ def test_diagnose_names_an_idle_undo_and_recover_stops_no_member_for_it() -> Non
     assert (type_in(world, RECOVER).code, world.stops) == (0, stops)
 
 
+@pytest.mark.parametrize("prepare", [restored, restored_with_units])
+def test_a_cluster_is_degraded_until_recover_has_started_what_an_idle_undo_stopped(prepare) -> None:
+    world = prepare()
+    cancel_undo(world)
+    assert [type_in(world, Command(verb)).code for verb in ("diagnose", "verify", "recover")] == [10, 10, 0]
+    assert [type_in(world, Command(verb)).code for verb in ("diagnose", "verify")] == [0, 0]
+
+
 def test_a_new_machine_joins_after_an_idle_undo() -> None:
     world = recovered()
     cancel_undo(world)

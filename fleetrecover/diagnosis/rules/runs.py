@@ -43,12 +43,12 @@ UNDO_MAY_HAVE_BEGUN = UNDO_INTERRUPTED.with_wording(
     ),
 )
 
+# It degrades the cluster, because it may have left an API server stopped or a unit blocked.
 UNDO_IDLE = FindingType(
     "undo-idle",
     Severity.WARNING,
     N_("the undo of run {run} was interrupted before it stopped a member"),
     N_("`{recover}` cancels it, and starts the dependents that it has stopped"),
-    degrades=False,
     fixed_in_passing=True,
 )
 
