@@ -319,9 +319,9 @@ def place_rke_snapshot(file_name: str) -> str:
 RKE_STATE_FILE = "cluster.rkestate"
 
 
-def rename_rke_state(suffix: str) -> str:
-    """Give RKE's state file in the current directory a suffix, unless a file has that name."""
-    return join(("mv", "-n", RKE_STATE_FILE, f"{RKE_STATE_FILE}.{suffix}"))
+def rename_rke_state() -> str:
+    """Give RKE's state file in the current directory a name that no file has, however often this is typed."""
+    return f'mv {RKE_STATE_FILE} "$(mktemp {RKE_STATE_FILE}.before-XXXXXX)"'
 
 
 def extract_rke_state(archive: str) -> str:

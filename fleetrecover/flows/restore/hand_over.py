@@ -132,7 +132,7 @@ def _prepare_state_file(state: RkeSource, directory: Path) -> list[str]:
         # A failed restore by RKE leaves an empty state, from which RKE would make a new CA.
         _(
             "in the directory of cluster.yml, rename cluster.rkestate if there is one: `{rename}`",
-            rename=manual.rename_rke_state(f"before-{digest}"),
+            rename=manual.rename_rke_state(),
         ),
         _(
             "write the snapshot's state there: `{extract}`. Then delete that zip, which holds the cluster's private keys",

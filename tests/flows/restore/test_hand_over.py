@@ -111,6 +111,18 @@ def test_the_steps_put_the_state_beside_cluster_yml_and_overwrite_no_file(desk, 
     assert there is None or there in [path.read_bytes() for path in desk.iterdir()]
 
 
+@pytest.mark.skipif(not shutil.which("unzip"), reason="needs unzip")
+def test_the_same_steps_replace_the_state_that_a_failed_attempt_has_left(desk):
+    steps = commands_in(hand_over(desk, kind=ArchiveKind.BARE))[:2]
+    replaced = [state("theirs"), b'{"desiredState": {}, "currentState": {}}']
+    for there in replaced:
+        (desk / "cluster.rkestate").write_bytes(there)
+        for line in steps:
+            subprocess.run(line, shell=True, check=True)
+        assert (desk / "cluster.rkestate").read_bytes() == state()
+    assert {path.read_bytes() for path in desk.iterdir()} == {state(), *replaced}
+
+
 def test_a_cluster_rkestate_that_cannot_be_read_does_not_matter(desk):
     (desk / "cluster.rkestate").mkdir()
     assert "unzip -n" in hand_over(desk, kind=ArchiveKind.BARE)
