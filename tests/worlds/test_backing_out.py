@@ -815,3 +815,16 @@ def test_an_undo_whose_backups_are_gone_from_a_majority_begins_no_raise() -> Non
         host.kept[world.last_run].no_data = True
     type_in(world, UNDO)
     assert [len(host.kept) for host in world.hosts] == [1] * 3
+
+
+@pytest.mark.parametrize("is_other_unread", [False, True])
+def test_an_undo_that_a_repair_prevents_offers_the_backup_of_the_only_survivor(is_other_unread: bool) -> None:
+    _, world = restored_from("two disks lost")
+    run = world.last_run
+    wiped(world, "n3")
+    world.settle()
+    assert type_in(world, RECOVER).code == 0
+    if is_other_unread:
+        off(world, "n2")
+    answer = type_in(world, Command("undo", run=run))
+    assert answer.code == 20 and ("--replace-living" in answer.refusal.hint) is not is_other_unread, answer.refusal.hint

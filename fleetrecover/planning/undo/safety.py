@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.bumps import count_skipped_revisions
-from fleetrecover.cluster.interrupted import seeded_nodes
+from fleetrecover.cluster.interrupted import list_unread_hosts, seeded_nodes
 from fleetrecover.cluster.lineage import (
     UndoChange,
     compare_backups_with_cluster,
@@ -91,7 +91,9 @@ def refuse_if_later_run_exists(survey: Survey, run: str) -> None:
 def _restore_run_backup_advice(survey: Survey, run: str) -> str:
     """Return the hint on how to go back to a run's backup by restoring it as a snapshot."""
     if run_by_id(survey, run).kind == RESTORE:
-        return _restore_agreed_backup_advice(survey, run) or _NO_AGREED_BACKUP
+        # A host that cannot be read may have a backup that disagrees.
+        are_all_seen = not list_unread_hosts(survey)
+        return _restore_agreed_backup_advice(survey, run, are_all_seen=are_all_seen) or _NO_AGREED_BACKUP
     kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.run_dir(run)) is not None and run_dir.original]
     best = next(
         ((n, k) for n, k in kept if k.manifest is not None and k.manifest.survivor == n.name), next(iter(kept), None)
@@ -107,11 +109,11 @@ def _restore_run_backup_advice(survey: Survey, run: str) -> str:
     )
 
 
-def _restore_agreed_backup_advice(survey: Survey, run: str) -> str:
+def _restore_agreed_backup_advice(survey: Survey, run: str, *, are_all_seen: bool = False) -> str:
     """Return the hint on how to restore the data from before a restore as a snapshot; empty if no backup is fit for that."""
     originals = [(node, data) for node, data in list_run_backups(survey, run) if is_original_data(data)]
     for node, data in originals:
-        if _is_backup_agreed(data, [each for __, each in originals]):
+        if _is_backup_agreed(data, [each for __, each in originals], are_all_seen=are_all_seen):
             return _(
                 "to go back to the old data with a raised revision, and lose the writes since the restore: {command}",
                 command=restore_own_database_advice(node, "--replace-living", where=data.part),
@@ -119,8 +121,11 @@ def _restore_agreed_backup_advice(survey: Survey, run: str) -> str:
     return ""
 
 
-def _is_backup_agreed(backup: KeptData, originals: Sequence[KeptData]) -> bool:
-    """Return whether a majority of the old voters agrees with this backup, and no backup is ahead of its database."""
+def _is_backup_agreed(backup: KeptData, originals: Sequence[KeptData], *, are_all_seen: bool) -> bool:
+    """Return whether a majority of the old voters agrees with this backup, and no backup is ahead of its database.
+
+    If `are_all_seen`, it is also enough that all backups agree: fewer than a majority may have survived until the restore.
+    """
     if backup.problem or backup.revision is None or not backup.voters:
         return False
     if any((other.revision or 0) > backup.revision for other in originals):
@@ -130,7 +135,7 @@ def _is_backup_agreed(backup: KeptData, originals: Sequence[KeptData]) -> bool:
     if backup.applied is not None and any((other.written or 0) > backup.applied for other in peers):
         return False
     agreeing = {other.member_id for other in peers if _are_revisions_in_step(backup, other)} & backup.voters
-    return len(agreeing) >= quorum(len(backup.voters))
+    return len(agreeing) >= quorum(len(backup.voters)) or (are_all_seen and len(agreeing) == len(originals))
 
 
 def _are_revisions_in_step(backup: KeptData, other: KeptData) -> bool:
@@ -164,7 +169,9 @@ def refuse_missing_restore_backup(survey: Survey, run: str) -> None:
             run=run,
             hosts=", ".join(lacking),
         )
-        raise Refused.with_nothing_changed(problem, hint=_restore_run_backup_advice(survey, run))
+        raise Refused.with_nothing_changed(
+            problem, hint=_restore_agreed_backup_advice(survey, run) or _NO_AGREED_BACKUP
+        )
 
 
 def build_lower_revision_refusal(survey: Survey, run: str, anyway: Rerun) -> Refused:
