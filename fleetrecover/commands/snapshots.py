@@ -76,10 +76,6 @@ class SnapshotDirectory:
     is_cut: bool = False  # `files` has only the newest MAX_FILES
     clock: float = 0  # the node's Unix time
 
-    def age_sort_key(self, file: SnapshotFile) -> tuple[bool, float]:
-        """Return the key for oldest first by the files' times. Only other programs use it: see `snapshots/newest.py`."""
-        return file.mtime <= self.clock + CLOCK_SKEW, file.mtime
-
 
 def list_snapshot_dir(
     directory: str, only: str = "", *, heads: bool = True, with_kept: bool = False
