@@ -327,6 +327,27 @@ def is_series_of_one_cluster(name: str) -> bool:
     return bool(_RANCHER_WORD.match(name) or (name.startswith(K3S_PREFIX) and _UNIX.search(name)))
 
 
+def find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[SnapshotCopy]:
+    """Return the files that are older than another one, however recently they were copied.
+
+    If two names differ only in their dates, a job has written those dates, so they are not a fixed part of the name.
+    """
+    east = _FURTHEST_EAST.total_seconds()
+    jobs: dict[str, list[tuple[SnapshotCopy, _NamedTime]]] = {}
+    for file in files:
+        named = _read_name(file.name)
+        # A date after the file's own time is not the snapshot's, and a time in the future is a wrong clock's.
+        if named is not None and named.start.timestamp() - east <= file.mtime <= now.timestamp() + CLOCK_SKEW:
+            job = (_TIME if _TIME.search(file.name) else _SHORT_TIME).sub("*", file.name, count=1)
+            jobs.setdefault(job, []).append((file, named))
+    superseded: set[SnapshotCopy] = set()
+    for dated in jobs.values():
+        last = max(named.start for __, named in dated)
+        # Closer times may come from hosts in different time zones.
+        superseded.update(file for file, named in dated if last - named.start > named.span + _FURTHEST_EAST)
+    return superseded
+
+
 def find_newest_in_order(
     rows: Iterable[SnapshotRow],
     now: datetime,
@@ -335,6 +356,9 @@ def find_newest_in_order(
 ) -> SnapshotRow | None:
     """Return this cluster's newest snapshot in one of `states`, by one witness."""
     own = [row for row in rows if row.state in states and not row.is_from_other_cluster]
+    if order is AgeOrder.BY_FILE:
+        superseded = find_superseded_files((file for row in own for file in row.files), now)
+        own = [row for row in own if not superseded.issuperset(row.files)]
     return max(own, key=age_sort_key(now, order), default=None)
 
 

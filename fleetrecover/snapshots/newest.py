@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator
 from datetime import datetime
 from functools import cache
+from itertools import chain
 
 from fleetrecover.snapshots.catalogue import (
     AgeOrder,
@@ -12,6 +13,7 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotRow,
     SnapshotState,
     age_sort_key,
+    find_superseded_files,
     series_of_name,
 )
 
@@ -41,7 +43,13 @@ def open_newest_snapshots(
     open_once = cache(open_file)
     yielded: set[SnapshotCopy] = set()
     for order in orders:
-        for opened in _open_until_enough(sort_newest_first(files, now, order), open_once, count, usable):
+        ranked = sort_newest_first(files, now, order)
+        found = _open_until_enough(ranked, open_once, count, usable)
+        if order is AgeOrder.BY_FILE:  # old files that were copied back must not hide the newest one
+            superseded = find_superseded_files(files, now)
+            current = [file for file in ranked if file not in superseded]
+            found = chain(found, _open_until_enough(current, open_once, min(count, 1), usable))
+        for opened in found:
             if opened not in yielded:
                 yielded.add(opened)
                 yield opened

@@ -82,11 +82,12 @@ def test_the_time_of_the_file_counts_within_the_period_of_its_name(name, written
         ("ticket-17990000{}", False),
     ],
 )
-def test_only_an_exact_name_outranks_both_the_files_time_and_the_revision(name, is_exact):
+def test_which_names_outrank_both_the_files_time_and_the_revision(name, is_exact):
     earlier, later = file(name.format(11), "19T00:00", revision=9), file(name.format(12), "12T02:00", revision=5)
     catalogue = make_catalogue([earlier, later], now=at("20T00:00"))
     assert select_snapshot(catalogue, "latest") is catalogue.newest_intact
-    assert catalogue.newest_intact.first_copy == (later if is_exact else earlier)
+    differs_only_in_date = "2027" in name
+    assert catalogue.newest_intact.first_copy == (later if is_exact or differs_only_in_date else earlier)
     assert expired([earlier, later, file(name.format(13), "13T02:00", revision=10)], 1) == [
         each.name for each in (earlier, later) if is_exact or each is later
     ]

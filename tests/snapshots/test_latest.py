@@ -44,6 +44,31 @@ def test_a_file_just_written_is_the_latest_if_it_has_the_higher_revision(hours_i
     assert (latest.first_copy == written) is is_latest
 
 
+# Each file is a name, the hours since it was written, and a revision.
+COPIED_BACK = {
+    "from before a rebuild": ([("etcd-20260125-020000.db", 0, 9000), ("etcd-20260228-020000.db", 22, 500)], 500),
+    "from the night before": ([("etcd-20260227-020000.db", 0, 9000), ("etcd-20260228-020000.db", 22, 500)], 500),
+    "beside a newer one west of UTC": (
+        [("2026-02-28T19:00:00Z_etcd", 5, 100), ("etcd-20260228-140000.db", 2, 200), ("etcd-20260210-140000.db", 0, 9)],
+        200,
+    ),
+    "no copy: another time zone": ([("etcd-20260228-190000.db", 5, 100), ("etcd-20260228-140000.db", 2, 200)], 200),
+    "no copy: a cluster's date": ([("k8s-20240115-Sat.db", 1, 200), ("k8s-20250301-Fri.db", 25, 100)], 200),
+    "no copy: a date after its file": ([("k8s-20240115.db", 1, 200), ("k8s-20260220.db", 900, 100)], 200),
+    "no copy: a wrong clock": ([("etcd-20260228-140000.db", 1, 200), ("etcd-20990101-000000.db", -640_000, 100)], 200),
+}
+
+
+@pytest.mark.parametrize("case", COPIED_BACK)
+def test_a_later_date_in_the_same_name_shows_that_a_recent_file_is_an_old_copy(survey, tmp_path, case):
+    files, expected = COPIED_BACK[case]
+    for name, hours, revision in files:
+        (tmp_path / "node" / name).write_bytes(snapshot_at(revision))
+        os.utime(tmp_path / "node" / name, (NOW.timestamp() - hours * 3600,) * 2)
+    assert fetch_revision(survey, tmp_path) == expected
+    assert list_snapshots(survey.fleet, LocalTransport(), newest=1).newest_intact.first_copy.revision == expected
+
+
 @pytest.fixture
 def survey(tmp_path):
     """One host that has lost its etcd and its data, and whose snapshots are in `tmp_path/node`."""
@@ -78,9 +103,9 @@ def test_in_a_bucket_the_revision_decides_between_the_latest_name_and_the_latest
     survey, tmp_path, monkeypatch, by_name, by_upload
 ):
     bucket = MemoryBucket(monkeypatch)
-    bucket.add("etcd-20260102.db", snapshot_at(30), at=NOW.timestamp() - 2)
+    bucket.add("etcd-20260101.db", snapshot_at(30), at=NOW.timestamp() - 2)
     bucket.add("etcd-20260103.db", snapshot_at(by_name), at=NOW.timestamp() - 1)
-    bucket.add("etcd-20260101.db", snapshot_at(by_upload), at=NOW.timestamp())
+    bucket.add("etcd-20260102.db", snapshot_at(by_upload), at=NOW.timestamp())
     assert fetch_revision(survey, tmp_path) == 20
     assert (tmp_path / "snapshot.db").read_bytes() == snapshot_at(20)
     found = list_snapshots(replace(survey.fleet, s3=SETTINGS), LocalTransport(), survey=survey, newest=1, losses=False)
