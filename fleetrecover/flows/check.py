@@ -38,6 +38,7 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotCopy,
     SnapshotState,
     describe_listing_problems,
+    find_superseded_files,
     parse_time_in_name,
 )
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
@@ -158,8 +159,12 @@ def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[s
     """Return this cluster's latest snapshot on each host and in the bucket, by the files' times."""
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files = [file for file in files if not _is_being_written(survey, file)]
+    now = furthest_ahead_clock_time(survey)
+    for location in {file.location for file in files}:
+        superseded = find_superseded_files((file for file in files if file.location == location), now)
+        files = [file for file in files if file not in superseded]
     latest = {}
-    for file in reversed(sort_newest_first(files, furthest_ahead_clock_time(survey), AgeOrder.BY_FILE)):
+    for file in reversed(sort_newest_first(files, now, AgeOrder.BY_FILE)):
         written = file.time_in(AgeOrder.BY_FILE)
         taken = written.timestamp()
         if file.is_in_bucket:  # the server's clock limits what a wrong clock has put into the name

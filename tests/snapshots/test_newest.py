@@ -115,6 +115,12 @@ def test_check_goes_by_the_files_time(cluster, file_age, name_age, codes):
     assert [finding.code for finding in cluster.check()] == codes
 
 
+def test_check_is_not_satisfied_by_a_new_copy_of_an_earlier_snapshot_of_the_same_job(cluster):
+    store(cluster, 72, snapshot_at(20))
+    store(cluster, 1, snapshot_at(10), stamp(cluster.now - 40 * DAY, "etcd-%Y%m%dT%H%M%SZ.db"))
+    assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
+
+
 def test_check_dates_a_new_copy_of_rkes_snapshot_by_its_name(cluster):
     store(cluster, 1, snapshot_at(10), stamp(cluster.now - 3 * DAY) + "_etcd")
     assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
