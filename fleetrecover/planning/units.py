@@ -6,7 +6,8 @@ The hosts are then surveyed again, since no container can appear unnoticed any m
 container.
 
 A serving member's unit is held only by the step that stops it. A run that is killed before that must not leave a member
-that serves and cannot restart. Its container is stable, so it needs no survey in between.
+that serves and cannot restart. Its container is stable, so it needs no survey in between. The exception is a member
+that is removed before it is stopped: its etcd exits then, and its unit would recreate the container.
 
 When the cluster is healthy, the units are released and started one node at a time, because a unit may recreate its
 container. Its unchanged definition is correct for the new data: etcd ignores `--initial-*` once it finds a WAL.
@@ -17,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from fleetrecover import steps as s
+from fleetrecover.cluster.members import member_id_of
 from fleetrecover.cluster.obstacles import must_skip_idle_unwritable_host
 from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, units_starting_etcd
 from fleetrecover.commands.paths import RunPaths
@@ -50,6 +52,18 @@ def find_unblocked_units(survey: Survey, node: NodeFacts, steps: Sequence[s.Step
     return frozenset(free) - holding
 
 
+def _find_removed_before_stop(survey: Survey, stages: Sequence[s.Stage]) -> frozenset[str]:
+    """Return the nodes whose member is removed from the cluster before any step touches them."""
+    touched: set[str] = set()
+    removed: set[str] = set()
+    for step in (step for stage in stages for step in stage.steps):
+        if isinstance(step, TOUCHING):
+            touched.add(step.node)
+        elif isinstance(step, s.RemoveMember):
+            removed |= {node.name for node in survey.nodes if member_id_of(node) == step.member_id} - touched
+    return frozenset(removed)
+
+
 class Units:
     """Plans the steps for systemd units in one run. `stays_available`: the cluster stays available meanwhile."""
 
@@ -58,6 +72,7 @@ class Units:
         self.run = run
         self.where = where
         self.stays_available = stays_available
+        self._removed_before_stop: frozenset[str] = frozenset()
 
     def add_unit_steps(
         self,
@@ -75,6 +90,7 @@ class Units:
         """
         planned = [part for part in stages if part is not None]
         touched = {step.node for part in planned for step in part.steps if isinstance(step, TOUCHING)}
+        self._removed_before_stop = _find_removed_before_stop(self.survey, planned)
         nodes = [
             node
             for node in self.survey.nodes
@@ -92,11 +108,14 @@ class Units:
         return [first, *stopping, last if release else None]
 
     def plan_block(self, node: NodeFacts) -> list[s.HoldUnit]:
-        """Hold the node's units, unless its member serves: `plan_stop` holds those."""
-        if node.is_healthy:
+        """Hold the node's units, unless its member serves until it is stopped: `plan_stop` holds those."""
+        if self._serves_until_stopped(node):
             return []
         paths, data = self.where(node)
         return [s.HoldUnit(node.name, paths, data, unit=name) for name in self._list_units_to_block(node)]
+
+    def _serves_until_stopped(self, node: NodeFacts) -> bool:
+        return node.is_healthy and node.name not in self._removed_before_stop
 
     def _list_units_to_block(self, node: NodeFacts) -> list[str]:
         """Return the node's units that can be held and that this run does not hold yet."""
@@ -135,7 +154,7 @@ class Units:
         names = {c.id: c.original_name for c in node.containers}
         vanishing = [c for c in node.own_containers if c.is_removed_on_stop and c.is_running]
         leaving = tuple(build_fence_target(node, c, c.name, stays_available=self.stays_available) for c in vanishing)
-        to_block = self._list_units_to_block(node) if node.is_healthy else []
+        to_block = self._list_units_to_block(node) if self._serves_until_stopped(node) else []
         for name, (unit, about) in units_starting_etcd(self.survey, node).items():
             own = tuple(target for target in (*targets, *leaving) if names.get(target.id) == about)
             ends = unit.active or any(target in leaving for target in own)

@@ -86,6 +86,26 @@ def test_a_serving_members_unit_is_blocked_only_where_the_member_is_stopped(serv
     assert [step.node for step in release.steps] == ["etcd1", "etcd2"]
 
 
+@pytest.mark.parametrize(
+    ("removed", "at", "expected"),
+    [
+        (2, 0, ["HoldUnit", "RemoveMember", "StopUnit", "Fence"]),
+        (2, 1, ["StopUnit blocks", "Fence", "RemoveMember"]),
+        (3, 0, ["RemoveMember", "StopUnit blocks", "Fence"]),
+    ],
+    ids=["removed first", "stopped first", "another member is removed"],
+)
+def test_a_serving_members_unit_is_blocked_before_its_removal_ends_etcd(removed, at, expected) -> None:
+    second = replace(TWO, status=status(2, healthy=True))
+    lane = [replace(FENCE, node="etcd2")]
+    lane.insert(at, s.RemoveMember("etcd1", *WHERE, leader="etcd1", member_id=removed, member_name="x", why="differs"))
+    steps = around(*lane, second=second, spared="etcd1 etcd2")
+    assert [type(step).__name__ + " blocks" * getattr(step, "blocks", 0) for step in steps] == [
+        *expected,
+        "ReleaseUnit",
+    ]
+
+
 def test_a_unit_is_stopped_once_in_a_lane() -> None:
     found = around(FENCE, FENCE, spared="etcd2")
     assert [type(step) for step in found] == [s.HoldUnit, s.StopUnit, s.Fence, s.Fence, s.ReleaseUnit]
