@@ -339,7 +339,7 @@ def _build_choice(inputs: _ProofInputs, names: Mapping[int, str]) -> Choice:
         uncertain=above - certain,
         unacknowledged=certain,
         overridden=chosen.host != inputs.best.host,
-        loses=_describe_override_loss(chosen, inputs.best, inputs.is_provably_complete),
+        loses=describe_override_loss(chosen, inputs.best, complete=inputs.is_provably_complete),
         doubts=tuple(_describe_proof_doubts(inputs)),
         aside=inputs.aside,
         beyond=_hosts_ahead(chosen, inputs.everybody, evidence),
@@ -511,7 +511,8 @@ def _describe_why_chosen(chosen: Candidate, evidence: Sequence[Candidate]) -> st
     return format_text("{}; {}", own, comparison)
 
 
-def _describe_override_loss(chosen: Candidate, best: Candidate, complete: bool) -> str:
+def describe_override_loss(chosen: Candidate, best: Candidate, *, complete: bool) -> str:
+    """Say which log entries of `best` are lost with `chosen`; empty if it is not behind."""
     if chosen.last_term_and_index >= best.last_term_and_index:
         return ""
     agreement = compare_logs(best.log, chosen.log)

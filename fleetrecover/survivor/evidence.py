@@ -28,7 +28,7 @@ from fleetrecover.facts import NodeFacts, RunManifest, Survey
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.language.message import Message
 from fleetrecover.survivor.candidates import Candidate, Disqualified, rank_candidates
-from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor, describe_override_loss
 from fleetrecover.survivor.loss import possible_loss_sentences
 from fleetrecover.util.text import parse_version_numbers
 
@@ -51,7 +51,7 @@ def choose_survivor_and_assess_loss(
         return choice
     outliers = [node.name for node in survey.nodes if node.is_outlier]
     if outliers and len(survey.same_content) < quorum(len(voting_members(members))):
-        loses = _("the data of {hosts}", hosts=", ".join(outliers))
+        loses = _describe_loss_of_outliers(choice.survivor, outliers, candidates)
         choice = replace(choice, proof=ProofKind.BEST, overridden=True, loses=loses, forked=True)
     choice = replace(choice, may_miss=possible_loss_sentences(choice, survey, members))
     node = survey.node(choice.survivor)
@@ -62,6 +62,15 @@ def choose_survivor_and_assess_loss(
         return choice
     doubts = (format_text("{}: {}", choice.survivor, doubt), *choice.doubts) if doubt else choice.doubts
     return replace(choice, proof=ProofKind.BEST, doubts=doubts, may_miss=(*damage, *choice.may_miss), damage=damage)
+
+
+def _describe_loss_of_outliers(survivor: str, outliers: Sequence[str], candidates: Sequence[Candidate]) -> str:
+    """Name the data that is given up. An outlier cannot be chosen, but its log still shows what the survivor lacks."""
+    data = _("the data of {hosts}", hosts=", ".join(outliers))
+    chosen = next(each for each in candidates if each.host == survivor)
+    known = (each for each in candidates if each.usable or each.host in (survivor, *outliers))
+    entries = describe_override_loss(chosen, max(known, key=lambda each: each.last_term_and_index), complete=False)
+    return join_text("; ", [data, entries]) if entries else data
 
 
 def weaken_proof_for_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoice:

@@ -84,6 +84,27 @@ def test_a_survivor_without_a_quorum_behind_it_loses_the_others_data(last_pair):
     assert loss.startswith("yes") and "etcd2, etcd3" in found.choice.loses
 
 
+def ahead(number, *, compacted=400, **facts):
+    """A member that has served on, long after those of `stopped`."""
+    database = replace(surveys.database(480, applied=500), compact_revision=compacted)
+    return replace(stopped(number, **facts), log=log(number, [(2, 20), (3, 500)], commit=500), db=database)
+
+
+def judged_without_etcd3(second, *pairs, survivor=None, error=ERROR):
+    gone = surveys.node(3, None, reachable=False, containers=(), data=None, cli_version=None)
+    survey = replace(surveys.survey(stopped(1, last_error=error), second, gone), comparisons=compared(*pairs))
+    survey = apply_content_comparisons(survey, survivor)
+    found = diagnose(survey, RecoverOptions(dead=frozenset({"etcd3"}), survivor=survivor))
+    return found, describe_data_loss(survey, found)
+
+
+@pytest.mark.parametrize(("survivor", "loses_entries"), [("etcd1", True), ("etcd2", False)])
+def test_a_survivor_that_is_behind_is_told_how_many_acknowledged_entries_it_lacks(survivor, loses_entries):
+    __, loss = judged_without_etcd3(ahead(2, compacted=-1), "1!2", survivor=survivor)
+    assert loss[0].startswith("yes") and "the data of" in loss[1]
+    assert ("480 of them are known to be acknowledged" in loss[1]) is loses_entries
+
+
 def test_a_survivor_of_the_agreeing_quorum_does_not_claim_that_nothing_is_lost():
     found, outliers, loss = judged(outage(), "1!2", "1!3", "2=3", survivor="etcd3")
     assert (found.remedy, found.choice.loses, outliers) == (Remedy.RESET, "", ["etcd1"])
