@@ -35,6 +35,8 @@ def call(shell, tmp_path):
         ("ActiveState=active", True),
         ("ActiveState=activating; Type=notify", True),
         ("ActiveState=inactive; Job=7", True),
+        ("ActiveState=active; Type=oneshot; ExecStop={ path=/bin/ip }", True),
+        ("ActiveState=active; Type=oneshot", False),
         ("ActiveState=activating; Type=oneshot", False),
         ("ActiveState=inactive; Job=", False),
         ("ActiveState=failed", False),
@@ -42,7 +44,7 @@ def call(shell, tmp_path):
 )
 def test_only_a_unit_that_runs_or_is_about_to_is_started_again(call, state, counts):
     call("record_dependents", etcd_service="RequiredBy=api.service", api_service=state)
-    assert call("start_dependents") == ["--job-mode=replace api.service"] * counts
+    assert call("start_dependents") == ["--job-mode=ignore-requirements api.service"] * counts
 
 
 def test_a_cycle_is_followed_once_and_a_target_starts_no_other_unit(call):
@@ -59,5 +61,7 @@ def test_the_record_outlasts_a_second_stop_and_nothing_starts_while_etcd_is_down
     call("record_dependents", etcd_service="RequiredBy=api.service", api_service="ActiveState=active")
     call("record_dependents", api_service="ActiveState=inactive")
     assert call("settle_dependents", etcd_service="ActiveState=inactive") == []
-    assert call("settle_dependents", etcd_service="ActiveState=active") == ["--job-mode=replace api.service"]
+    assert call("settle_dependents", etcd_service="ActiveState=active") == [
+        "--job-mode=ignore-requirements api.service"
+    ]
     assert not (tmp_path / "etcd.service.d").exists()

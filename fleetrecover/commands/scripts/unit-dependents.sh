@@ -18,7 +18,9 @@ list_dependents() (
 )
 should_run() {
   case $(unit_values "$1" ActiveState) in
-  active | reloading | refreshing) ;;
+  # A one-time job that has finished is repeated only if its stop undoes something.
+  active) [ "$(unit_values "$1" Type)" != oneshot ] || [ -n "$(unit_values "$1" ExecStop,ExecStopPost)" ] ;;
+  reloading | refreshing) ;;
   # A service that crashes without etcd counts. A one-time job, such as a backup, is not repeated.
   activating) [ "$(unit_values "$1" Type)" != oneshot ] ;;
   # After a reboot without quorum, its start still waits for etcd's.
@@ -40,15 +42,14 @@ start_dependents() {
   dependents=$(dependents_file "$1")
   [ -f "$dependents" ] || return 0
   while read -r other; do
-    # A target would also start those of its units that were stopped on purpose.
-    case $other in *.target) mode=ignore-requirements ;; *) mode=replace ;; esac
     systemctl reset-failed -- "$other" 2>/dev/null || true
     # A unit that has been masked or removed since must not keep etcd down.
-    systemctl start --no-block --job-mode="$mode" -- "$other" </dev/null || true
+    # A plain start would also start the units that it wants, even those that were stopped on purpose. The order is kept.
+    systemctl start --no-block --job-mode=ignore-requirements -- "$other" </dev/null || true
   done <"$dependents"
 }
 # A queued start is cancelled if that of $1 fails, so the record stays until $1 is active.
-# On a host whose etcd stays down nothing is started, because that would start etcd too.
+# On a host whose etcd stays down nothing is started, because those units need etcd.
 settle_dependents() {
   dependents=$(dependents_file "$1")
   tries=0
