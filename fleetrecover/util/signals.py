@@ -65,11 +65,16 @@ def outlive_terminal() -> None:
 @contextmanager
 def guard_output() -> Iterator[None]:
     """Let `outlive_terminal` take effect on stdout and stderr. A write can fail before SIGHUP arrives, or without one."""
-    out, err = _GuardedStream(sys.stdout), _GuardedStream(sys.stderr)
-    with redirect_stdout(cast("TextIO", out)), redirect_stderr(cast("TextIO", err)):
+    out = _guard_stream(sys.stdout)
+    with redirect_stdout(out), redirect_stderr(_guard_stream(sys.stderr)):
         yield
-    if _outlives_terminal.is_set():
+    if out is not None and _outlives_terminal.is_set():
         out.flush()  # a failed flush at the exit would change the exit code
+
+
+def _guard_stream(stream: TextIO | None) -> TextIO | None:
+    """A stream that the process was started without stays None, which is how `print` knows to drop its output."""
+    return None if stream is None else cast("TextIO", _GuardedStream(stream))
 
 
 class _GuardedStream:

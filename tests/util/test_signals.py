@@ -218,3 +218,14 @@ def test_after_its_first_stop_a_run_outlives_its_terminal_and_takes_a_question_f
         assert process.wait() == code
     for descriptor in (theirs, waiting) if closes else (theirs, waiting, ours):
         os.close(descriptor)
+
+
+@pytest.mark.parametrize("closed", ["stdout", "stderr"])
+def test_a_stream_that_was_closed_before_the_start_stays_absent(closed, monkeypatch):
+    monkeypatch.setattr(signals, "_outlives_terminal", threading.Event())
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, closed, None)
+        with signals.guard_output():
+            signals.outlive_terminal()
+            stream = getattr(sys, closed)
+    assert stream is None
