@@ -51,8 +51,10 @@ def choose_survivor_and_assess_loss(
         return choice
     outliers = [node.name for node in survey.nodes if node.is_outlier]
     if outliers and len(survey.same_content) < quorum(len(voting_members(members))):
-        loses = _describe_loss_of_outliers(choice.survivor, outliers, candidates)
-        choice = replace(choice, proof=ProofKind.BEST, overridden=True, loses=loses, forked=True)
+        choice = replace(choice, proof=ProofKind.BEST)
+        if options.survivor is not None:
+            loses = _describe_loss_of_outliers(choice.survivor, outliers, candidates)
+            choice = replace(choice, overridden=True, loses=loses, forked=True)
     choice = replace(choice, may_miss=possible_loss_sentences(choice, survey, members))
     node = survey.node(choice.survivor)
     doubt = node.database_doubt

@@ -17,6 +17,8 @@ from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_ne
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.damage import CONTENTS_DIFFER, has_corrupt_alarm
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
+from fleetrecover.etcd.integrity import compaction_floor
+from fleetrecover.etcd.log import compare_logs
 from fleetrecover.facts import ContentComparison, DataCheck, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
 from fleetrecover.survivor.evidence import OTHER_CONTENT, best_known_members, build_survivor_candidates
@@ -54,7 +56,7 @@ def apply_content_comparisons(survey: Survey, survivor: str | None) -> Survey:
         return survey
     if survey.healthy_nodes:
         return _mark_outliers_beside_quorum(survey)
-    kept = _find_agreeing_quorum(survey)
+    kept = _find_agreeing_quorum(survey) or _find_members_that_served_on(survey)
     chosen = survey.accessible_node(survivor or "")
     if chosen is not None and chosen.log is not None and chosen.name not in kept:
         kept = _hosts_equal_to(survey, chosen.name)
@@ -115,6 +117,27 @@ def _find_agreeing_quorum(survey: Survey) -> frozenset[str]:
     if _do_contents_differ(survey, confirmed) or not _is_quorum(survey, confirmed):
         return frozenset()
     return confirmed
+
+
+def _find_members_that_served_on(survey: Survey) -> frozenset[str]:
+    """Return the hosts that served long after the failed members had exited, if they all have the same content.
+
+    No comparison with those members is possible any more, and their content lacks every write since.
+    """
+    compared = find_members_to_compare(survey)
+    current = [node for node in compared if not any(_has_outlived(other, node) for other in compared)]
+    if len(current) == len(compared) or any(map(has_failed_corruption_check, current)):
+        return frozenset()
+    hosts = frozenset(node.name for node in current)
+    return hosts if all(hosts <= _hosts_equal_to(survey, host) for host in hosts) else frozenset()
+
+
+def _has_outlived(node: NodeFacts, other: NodeFacts) -> bool:
+    """Return whether both the log and the database show that a quorum has gone on without `other`."""
+    if node.log is None or other.log is None or node.db is None or other.db is None:
+        return False
+    has_later_writes = node.log.commit > other.log.last.index and not compare_logs(node.log, other.log).fork
+    return has_later_writes and compaction_floor(node.db) > other.db.revision
 
 
 def no_agreed_content_finding(survey: Survey) -> Finding | None:

@@ -105,6 +105,27 @@ def test_a_survivor_that_is_behind_is_told_how_many_acknowledged_entries_it_lack
     assert ("480 of them are known to be acknowledged" in loss[1]) is loses_entries
 
 
+@pytest.mark.parametrize("error", [ERROR, ""], ids=["before the fence", "the fence has hidden its log"])
+def test_a_member_that_failed_long_ago_does_not_block_the_one_that_served_since(error):
+    found, loss = judged_without_etcd3(ahead(2), error=error)
+    assert (found.remedy, found.choice.survivor, found.choice.overridden) == (Remedy.RESET, "etcd2", False)
+    assert loss[0].startswith("possible")
+
+
+@pytest.mark.parametrize(
+    ("second", "pairs"),
+    [
+        pytest.param(ahead(2, compacted=-1), ["1!2"], id="shown to differ"),
+        pytest.param(ahead(2, compacted=-1), [], id="could not be read"),
+        pytest.param(ahead(2, last_error=ERROR), [], id="has failed too"),
+        pytest.param(replace(ahead(2), log=stopped(2).log), [], id="its log is not ahead"),
+    ],
+)
+def test_being_ahead_alone_does_not_choose_the_content(second, pairs):
+    found, __ = judged_without_etcd3(second, *pairs)
+    assert (found.choice, found.cause.code) == (None, "contents-differ")
+
+
 def test_a_survivor_of_the_agreeing_quorum_does_not_claim_that_nothing_is_lost():
     found, outliers, loss = judged(outage(), "1!2", "1!3", "2=3", survivor="etcd3")
     assert (found.remedy, found.choice.loses, outliers) == (Remedy.RESET, "", ["etcd1"])
