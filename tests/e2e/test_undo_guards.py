@@ -1,5 +1,6 @@
 """An undo that is cancelled or refused leaves a serving cluster with its writes, and `clean` then reports no false loss."""
 
+import re
 import shlex
 
 import pytest
@@ -81,13 +82,14 @@ def test_recover_unblocks_the_unit_that_an_idle_undo_has_blocked_and_restarts_no
 
 
 @pytest.mark.parametrize("runtime", ["systemd", "static-pod"])
-@pytest.mark.parametrize(
-    ("step", "command", "code"), [("BeginUndo", "mark-undoing", "undo-idle"), ("Fence", "fence", "undo-open")]
-)
-def test_only_the_stop_of_a_service_or_pod_makes_an_undo_binding(fleet, runtime, step, command, code):
+@pytest.mark.parametrize("code", ["undo-idle", "undo-open"])
+def test_only_the_stop_of_a_service_or_pod_makes_an_undo_binding(fleet, runtime, code):
     lab, tool = fleet(1, "3.5.16", runtime=runtime)
     restore_older_snapshot(lab, tool)
-    killed(lab, Point(step, "etcd1", command), "undo", "--last")
+    if code == "undo-idle":  # on a single host, the marker and the fence are sent together
+        lab.shell("etcd1", "cd /var/lib/etcd.fleetrecover/r2*/ && echo raise >undoing")
+    else:
+        killed(lab, Point("Fence", "etcd1", "fence"), "undo", "--last")
     codes = {each["code"] for each in tool.run("diagnose", "--json").document["findings"]}
     assert codes & {"undo-idle", "undo-open"} == {code}
     ran = tool.run(*(("recover",) if code == "undo-idle" else ("undo", "--last")), "--yes", lab.name)
@@ -132,6 +134,7 @@ def test_clean_needs_no_option_for_an_undone_restore_after_members_were_replaced
 
 
 def test_clean_takes_no_undone_bump_for_writes(fleet):
+    """The backups of the undone run cannot be compared with the cluster, so their loss is unknown and has no number."""
     lab, tool = fleet(3, "3.5.16")
     lab.client().fill("/old/", 20)
     lab.shell("etcd1", "sleep 1; docker kill etcd")
@@ -140,5 +143,7 @@ def test_clean_takes_no_undone_bump_for_writes(fleet):
         assert tool.run("recover", "--method", "reseed", "--yes", lab.name).code == 10
     assert tool.run("undo", "--last", "--yes", lab.name).code == 0
     assert tool.recover(lab.name, "--keep-revision").document["outcome"] == "recovered"
-    cleaned = tool.run("clean", "--finished", "--yes", lab.name)
+    refused = tool.run("clean", "--finished", "--yes", lab.name)
+    assert refused.code == 20 and re.findall(r"--accept-loss (\S+)", refused.err) == ["unknown"], refused.err
+    cleaned = tool.run("clean", "--finished", "--accept-loss", "unknown", "--yes", lab.name)
     assert cleaned.code == 0, cleaned.err
