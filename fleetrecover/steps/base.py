@@ -48,7 +48,7 @@ class Explained:
 class Step:
     """One operation on one node. `paths` are the run's paths there, and `data` is the real path of the data directory."""
 
-    code: ClassVar[str]
+    code: ClassVar[str] = "Step"
     """The step's name in journals, plans and `--json`. It is the name of the class, unless the class sets it."""
     words: ClassVar[str] = ""
     """The name shown to the operator."""

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.apply.start import await_api_server
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.inventory.loader import load_fleet
@@ -79,6 +80,7 @@ def test_an_api_server_that_does_not_come_back_shows_its_log(fleet, monkeypatch)
             run_probe=lambda _node, probe: reader.read(probe),
             sleep=lambda _seconds: now.append(now[-1] + 60),
             clock=lambda: now[-1],
+            kubelets=KubeletRestarts(),
         )
         with pytest.raises(FleetRecoverError) as timeout:
             await_api_server(driver, SimpleNamespace(node="etcd1"))

@@ -36,6 +36,7 @@ FAST = ("--heartbeat-interval=50", "--election-timeout=500")
 @dataclass
 class Local:
     version: str
+    has_login: bool = False
 
     def exec(self, _name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
         given = (f"{key}={value}" for key, value in environment if value)

@@ -28,6 +28,8 @@ ODD_KEYS = [b"\0", b"-w", b"a b'\"$(x)%s\\n", b"line\n", b"line\n\n", b"\xff\xfe
 class OnThisMachine:
     """Runs etcdctl directly."""
 
+    has_login = False
+
     def exec(self, _name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
         given = (f"{key}={value}" for key, value in environment if value)
         return ("env", *given, str(binaries.find(VERSION, words[0])), *words[1:])

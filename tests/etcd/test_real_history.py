@@ -64,7 +64,7 @@ def replayed(cluster, path):
 
 def state_at(history, revision):
     writes = history.keys_with_prefix(PREFIX, revision)
-    return {w.key: (history.value(w), w.created, w.revision, w.version, w.lease) for w in writes}
+    return {w.key: (history.read_value(w), w.created, w.revision, w.version, w.lease) for w in writes}
 
 
 def booted(version, history, revision, directory):

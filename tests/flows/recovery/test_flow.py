@@ -22,6 +22,7 @@ from fleetrecover.facts import RESEED, Container, Hashes, NodeFacts, Problem, Ru
 from fleetrecover.flows import salvage
 from fleetrecover.flows.recovery import flow, observe, run as recover_run, single_step
 from fleetrecover.flows.recovery.observe import merge_dead_hosts, survey_and_plan
+from fleetrecover.flows.session import RunHandle
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.documents import plan_document
@@ -433,8 +434,7 @@ class TestRevisionToReach:
         run = recover_run.RecoveryRun(
             scenario.env(),
             RecoverOptions(),
-            SimpleNamespace(),
-            "t",
+            RunHandle(SimpleNamespace(), "t"),
             failures=failures,
             highest=SeenRevision(61, "etcd1"),
         )  # type: ignore[arg-type]

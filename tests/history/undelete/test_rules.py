@@ -169,7 +169,7 @@ class World:
     def write(self, plan):
         history = self.story.history
         for write in plan.writes:
-            self.story.put(write.key.decode(), plan.value(history, write, history.value_at(write.key)))
+            self.story.put(write.key.decode(), plan.value_to_write(history, write, history.value_at(write.key)))
 
     def orphans(self):
         history = self.story.history
@@ -295,7 +295,7 @@ class World:
 
     def judge(self, plan, command, namespace):
         """Assert the rules, and return which of them had something to decide."""
-        values = {write.key: plan.value(self.story.history, write) for write in plan.writes}
+        values = {write.key: plan.value_to_write(self.story.history, write) for write in plan.writes}
         written = {name: each for name, each in self.objects.items() if key_of(name) in values}
         screen = printed(print_undelete_plan, "prod", UndeleteReport(plan, "", "", "planned"), verbose=False)
         self.judge_accounting(plan, command)

@@ -63,7 +63,7 @@ def test_an_interrupted_undo_is_reported_with_the_command_that_finishes_it() -> 
     assert (finding.node, f"fleetrecover undo {RUN}" in finding.advice) == ("n1", True)
     # Nothing was stopped yet, so `recover` may cancel that undo.
     found = diagnose(resolve_open_undos(fleet.survey()), RecoverOptions())
-    assert (found.verdict, found.remedy, found.cause) == (Verdict.HEALTHY, Remedy.FINISH, None)
+    assert (found.verdict, found.remedy, found.cause) == (Verdict.DEGRADED, Remedy.FINISH, None)
 
 
 def missed(until: type, survivor_away: bool = True) -> UndoFleet:
