@@ -15,7 +15,7 @@ from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copy_preferring_reflink, flush_path, join, load_node_script, printf, quote
 from fleetrecover.commands.snapshots import SHA
-from fleetrecover.etcd.pages import MAX_DEPTH, MAX_NODE, MetaPage
+from fleetrecover.etcd.pages import MAX_DEPTH, MAX_NODE, NO_FREELIST, MetaPage
 from fleetrecover.etcd.pair import DataPair
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -33,7 +33,9 @@ def verify_tree_and_read_rows(
     pass a database: `integrity.verify_page_tree` judges every other one. tests/flows/test_salvage.py compares the two
     on random damage.
     """
-    numbers = (meta.page_size, meta.root, meta.high_water, floor, MAX_DEPTH, MAX_NODE, bounds.ANSWER - bounds.MIB)
+    freelist = "none" if meta.freelist == NO_FREELIST else meta.freelist
+    most = (MAX_DEPTH, MAX_NODE, bounds.ANSWER - bounds.MIB)
+    numbers = (meta.page_size, meta.root, meta.high_water, freelist, floor, *most)
     keys = "".join(f"{key.hex()}\n" for key in sorted(wanted))
     words = join(["perl", "-e", load_node_script("tree-check.pl"), "--", path, *map(str, numbers)])
     walk = f"LC_ALL=C {words} 2>/dev/null || true\n"

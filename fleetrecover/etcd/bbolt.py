@@ -9,6 +9,7 @@ Format (go.etcd.io/bbolt, page.go, db.go and bucket.go; version 2 since the begi
   transaction id counts.
 - Branch elements: position u32, key size u32, page u64. Leaf elements: flags u32 (1: a bucket), position u32, key size
   u32, value size u32. Positions are relative to the element.
+- The list of free pages has `count` page ids, u64. With a count of 0xFFFF, the first u64 is the real count.
 - A bucket's value is root page u64, sequence u64; root page 0 means that the bucket's only page follows inline.
 
 What etcd keeps in it: server/mvcc/buckets and server/storage/schema of v3.5.16 and v3.6.0; its numbers are big

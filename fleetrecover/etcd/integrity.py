@@ -23,11 +23,13 @@ from fleetrecover.etcd import bbolt, protobuf
 from fleetrecover.etcd.bbolt import BUCKET_LEAF, DbFacts
 from fleetrecover.etcd.pages import (
     BRANCH,
+    FREELIST,
     LEAF,
     MAGIC,
     MAX_DEPTH,
     MAX_NODE,
     META,
+    NO_FREELIST,
     PAGE_SIZES,
     VERSION,
     Bucket,
@@ -47,7 +49,7 @@ _HEADER = struct.Struct("<QHHI")
 _BRANCH = struct.Struct("<IIQ")
 _LEAF = struct.Struct("<IIII")
 _REVISION = struct.Struct(">QcQ")
-_NO_FREELIST = protobuf.MASK64
+_LONG_LIST = 0xFFFF
 ROOTS = 8
 """How many of the root pages that a scan finds are tried, newest first. Older trees have been overwritten."""
 MAX_DROPPED = 256
@@ -78,6 +80,7 @@ class Tree:
     `missing` counts the revisions above the compaction that are absent or incomplete, from `first_missing` on. `last` is the
     newest row and `last_put` the newest row that is no deletion. `keys` has the newest row of each key that was asked for.
     `dropped` has the revision range of each destroyed page that `patches` cut out. `gaps` are the places of both.
+    `freelist_fault` says what is wrong with the list of free pages. etcd cannot write to such a file, but no key is lost.
     """
 
     missing: int
@@ -88,6 +91,7 @@ class Tree:
     gaps: tuple[Gap, ...] = ()
     dropped: tuple[tuple[int, int], ...] = ()
     patches: tuple[PagePatch, ...] = ()
+    freelist_fault: str = ""
 
 
 def patched_page_reader(read: ReadPages, patches: Sequence[PagePatch]) -> ReadPages:
@@ -129,7 +133,15 @@ def verify_page_tree(
             walker.walk_bucket(root, visit, prune=prune and name == b"key")
         else:
             visit(_parse_leaf_page(value[16:], _("an inline bucket")))
-    return replace(rows.build_tree(), dropped=tuple(walker.dropped), patches=tuple(walker.patches))
+    tree = replace(rows.build_tree(), dropped=tuple(walker.dropped), patches=tuple(walker.patches))
+    try:
+        walker.walk_freelist()
+    except FormatError as error:
+        # Each commit moves the list, and the next one reuses its page.
+        # test_a_list_that_etcd_replaces_while_it_is_read_is_not_damaged
+        if read_meta(read) == meta:
+            return replace(tree, freelist_fault=error.reason)
+    return tree
 
 
 def _check_lease_rows(rows: list[Element]) -> None:
@@ -231,6 +243,28 @@ class _Walker:
                 raise _CannotPrune(_("too much is destroyed below page {page_id}", page_id=page_id), source="db")
             self.patches.append(PagePatch(page_id * self.meta.page_size, content.hex()))
         return kept[0][0]
+
+    def walk_freelist(self) -> None:
+        """Check that no page is listed as free twice, or is in use. Call it last. A page that the list omits is only wasted."""
+        first, size = self.meta.freelist, self.meta.page_size
+        if first == NO_FREELIST:
+            return
+        head = self.read([(first * size, 24)])[0] if 2 <= first < self.meta.high_water else b""
+        own, flags, count, overflow = _HEADER.unpack_from(head.ljust(16, b"\0"))
+        start = 16
+        if count == _LONG_LIST:
+            start, count = 24, int.from_bytes(head[16:], "little")
+        fits = first + overflow < self.meta.high_water and start + 8 * count <= (1 + overflow) * size
+        if (own, flags) != (first, FREELIST) or not fits:
+            raise FormatError(_("page {page_id} does not hold that list", page_id=first), source="db")
+        self.mark_pages_seen(first, 1 + overflow)
+        for at in range(0, 8 * count, size):
+            length = min(size, 8 * count - at)
+            [listed] = self.read([(first * size + start + at, length)])
+            for (page_id,) in struct.iter_unpack("<Q", listed.ljust(length, b"\0")):
+                if not 2 <= page_id < self.meta.high_water:
+                    raise FormatError(_("page {page_id} cannot be free", page_id=page_id), source="db")
+                self.mark_pages_seen(page_id, 1)
 
     def load_page(self, page_id: int) -> bytes:
         size, name = self.meta.page_size, _("page {page_id}", page_id=page_id)
@@ -347,6 +381,11 @@ def previous_transaction_patches(read: ReadPages) -> tuple[PagePatch, ...]:
     return _build_meta_page_patches(min(metas, key=lambda meta: meta.txid)) if len(metas) == 2 else ()
 
 
+def freelist_removal_patches(read: ReadPages) -> tuple[PagePatch, ...]:
+    """Return the patches that keep the current tree and drop its list of free pages."""
+    return _build_meta_page_patches(read_meta(read))
+
+
 def scan_for_root_pages(read: ReadPages, size: int) -> list[tuple[PagePatch, ...]]:
     """Scan a file of `size` bytes for root pages. Returns the patches that make each one count, newest first."""
     page_size = _detect_page_size(read)
@@ -407,7 +446,7 @@ def _build_meta_page_patches(meta: MetaPage) -> tuple[PagePatch, ...]:
     """Write both meta pages for one tree. They name no freelist, so bbolt rebuilds it from that tree."""
     patches = []
     for page_id in (0, 1):
-        numbers = (meta.page_size, 0, meta.root, 0, _NO_FREELIST, meta.high_water, meta.txid // 2 * 2 + page_id)
+        numbers = (meta.page_size, 0, meta.root, 0, NO_FREELIST, meta.high_water, meta.txid // 2 * 2 + page_id)
         body = struct.pack("<IIIIQQQQQ", MAGIC, VERSION, *numbers)
         page = _HEADER.pack(page_id, META, 0, 0) + body + fnv64a(body).to_bytes(8, "little")
         patches.append(PagePatch(page_id * meta.page_size, page.hex()))

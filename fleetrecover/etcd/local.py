@@ -114,10 +114,10 @@ def _find_page_damage(path: Path, db: DbFacts, log: Log | None = None, wal_direc
     sizes = _list_file_sizes(wal_directory) if log is not None else {}
     files = salvage.LogFiles(sizes, {}, lambda name: _read_bounded_file(wal_directory / name), read_segment_part)
     with path.open("rb", buffering=0) as file:
-        reason = salvage.find_database_damage(snapshot.file_range_reader(file), path.stat().st_size, log, files)
+        found = salvage.find_database_damage(snapshot.file_range_reader(file), path.stat().st_size, log, files)
         # a running etcd reuses pages while they are read
         changed = read_meta(snapshot.file_range_reader(file)).txid != db.txid
-    return _("database is damaged: {reason}", reason=reason) if reason and not changed else ""
+    return _("database is damaged: {reason}", reason=found.reason) if found and not changed else ""
 
 
 def _list_file_sizes(directory: Path) -> dict[str, int]:

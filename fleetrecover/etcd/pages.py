@@ -16,7 +16,11 @@ from fleetrecover.language import _
 MAGIC, VERSION = 0xED0CDAED, 2
 
 
-BRANCH, LEAF, META = 0x01, 0x02, 0x04
+BRANCH, LEAF, META, FREELIST = 0x01, 0x02, 0x04, 0x10
+
+
+NO_FREELIST = protobuf.MASK64
+"""In a meta page: no list of free pages is stored, and bbolt derives it from the tree. etcd writes this from 3.3 on."""
 
 
 PAGE_SIZES = (4096, 8192, 16384, 32768, 65536)
@@ -76,6 +80,7 @@ class MetaPage:
     root: int
     high_water: int
     txid: int
+    freelist: int = NO_FREELIST
 
 
 @dataclass(frozen=True)
@@ -109,7 +114,7 @@ def parse_meta(data: bytes, *, source: str, offset: int) -> MetaPage:
     if len(data) < PAGE_HEADER.size + META_FIELDS.size:
         raise FormatError(_("the file is too short for a meta page"), source=source, offset=offset)
     __, flags, __, __ = PAGE_HEADER.unpack_from(data)
-    magic, version, page_size, __, root, __, __, high_water, txid, checksum = META_FIELDS.unpack_from(
+    magic, version, page_size, __, root, __, freelist, high_water, txid, checksum = META_FIELDS.unpack_from(
         data, PAGE_HEADER.size
     )
     if magic != MAGIC or not flags & META:
@@ -122,7 +127,7 @@ def parse_meta(data: bytes, *, source: str, offset: int) -> MetaPage:
         raise FormatError(_("the meta page's checksum does not match"), source=source, offset=offset)
     if page_size not in PAGE_SIZES or not 2 <= root < high_water or high_water * page_size > 1 << 62:
         raise FormatError(_("the meta page has invalid values"), source=source, offset=offset)
-    return MetaPage(page_size, root, high_water, txid)
+    return MetaPage(page_size, root, high_water, txid, freelist)
 
 
 def plan_current_meta_read(source: str) -> Plan[MetaPage]:

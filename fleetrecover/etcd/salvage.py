@@ -203,14 +203,27 @@ def _describe_lost_transaction(
     return ""
 
 
+@dataclass(frozen=True)
+class DatabaseDamage:
+    """What is wrong with a database. If it `has_every_key`, etcd cannot run on the file, but its content still counts."""
+
+    reason: str
+    has_every_key: bool = False
+
+
 def find_database_damage(
     read: ReadPages, size: int, log: Log | None, files: LogFiles, *, thorough: bool = False
-) -> str:
-    """Return what is wrong with a database; empty if it passes every check."""
+) -> DatabaseDamage | None:
+    """Return what is wrong with a database; None if it passes every check."""
     try:
-        return check_database(read, size, log, files, thorough=thorough).damage
+        checked = check_database(read, size, log, files, thorough=thorough)
     except FormatError as error:
-        return error.reason
+        return DatabaseDamage(error.reason)
+    if checked.damage:
+        return DatabaseDamage(checked.damage)
+    if fault := checked.tree.freelist_fault:
+        return DatabaseDamage(_("its list of free pages is invalid ({fault})", fault=fault), has_every_key=True)
+    return None
 
 
 def have_same_content(one: ReadPages, other: ReadPages) -> bool:
@@ -606,10 +619,13 @@ def _verify_base_database(unbroken: UnbrokenLog, database: Database) -> tuple[Ba
             )
         )
     checked = check_database(read, size, log, unbroken.files, prune=prune, thorough=base.kind is not BaseKind.SNAPSHOT)
+    if checked.tree.freelist_fault:
+        base = replace(base, patches=base.patches + integrity.freelist_removal_patches(read))
     if prune:
         if not checked.damage and not checked.tree.dropped:
             raise FormatError(_("no page of it is destroyed"))
-        patches = checked.tree.patches + ((integrity.file_extension_patch(size),) if size > base.size else ())
+        extension = (integrity.file_extension_patch(size),) if size > base.size else ()
+        patches = base.patches + checked.tree.patches + extension
         db = bbolt.read_db_facts(integrity.patched_page_reader(read, patches), size=size, attempts=1)
         at_end = (Gap(checked.tree.last_put, None),) if checked.skipped else ()
         return replace(base, patches=patches, doubt=_describe_database_losses(checked)), db, checked.tree.gaps + at_end

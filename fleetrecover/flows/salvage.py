@@ -42,6 +42,7 @@ from fleetrecover.etcd.pair import Base, BaseKind
 from fleetrecover.etcd.requests import LostKey
 from fleetrecover.etcd.salvage import (
     Database,
+    DatabaseDamage,
     LogFiles,
     Salvaged,
     check_tree_against_wal,
@@ -188,7 +189,7 @@ def precheck_databases(survey: Survey, *, transport: Transport, cache: ReadCache
     def cache_if_intact(__: Survey, node: NodeFacts) -> NodeFacts:
         key = (_database_cache_key(node), False)
         if key not in cache.checked and files_of(node).is_database_intact_on_host():
-            cache.checked[key] = ""
+            cache.checked[key] = None
         return node
 
     at_rest = {node.name for node in survey.nodes if node.log_path and node.db is not None and node.db.stable}
@@ -445,9 +446,10 @@ def _check_node_for_damage(
     if node.db is not None and not node.db.stable:
         return node  # its etcd is at work, and only failed to respond
     damage = _describe_visible_damage(node)
-    if node.db is not None and (reason := _check_database_tree(node, files_of, cache, thorough=thorough)):
-        damage = _append_database_damage(damage, reason)
-        node = replace(node, db=None, db_problem=Problem("corrupt", reason))
+    if node.db is not None and (found := _check_database_tree(node, files_of, cache, thorough=thorough)):
+        damage = _append_database_damage(damage, found.reason)
+        if not found.has_every_key:
+            node = replace(node, db=None, db_problem=Problem("corrupt", found.reason))
     return replace(node, check=DataCheck(damage, _read_last_fatal_error(survey, node, transport))) if damage else node
 
 
@@ -459,13 +461,16 @@ def _database_cache_key(node: NodeFacts) -> Hashable:
     return node.name, node.boot, node.db and replace(node.db, txid=0, size=0), node.log is None
 
 
-def _check_database_tree(node: NodeFacts, files_of: _FilesOf, cache: ReadCache, *, thorough: bool) -> str:
+def _check_database_tree(
+    node: NodeFacts, files_of: _FilesOf, cache: ReadCache, *, thorough: bool
+) -> DatabaseDamage | None:
     key = (_database_cache_key(node), thorough)
     if key not in cache.checked:
         files = files_of(node)
         own = None if not thorough and files.is_database_intact_on_host() else files.download_database(BaseKind.OWN)
-        found = own and find_database_damage(own.read, own.base.size, node.log, files.log_files, thorough=thorough)
-        cache.checked[key] = found or ""
+        cache.checked[key] = own and find_database_damage(
+            own.read, own.base.size, node.log, files.log_files, thorough=thorough
+        )
     return cache.checked[key]
 
 
@@ -500,12 +505,12 @@ def _cross_check_databases(survey: Survey, transport: Transport, files_of: _File
         if not _needs_cross_check(node):
             return node
         key = (node.name, *map(_database_cache_key, holders))
-        if key not in cache.checked:
+        if key not in cache.unverified:
             others = sorted((each for each in holders if each is not node), key=lambda each: each.db is None)
-            cache.checked[key] = (
+            cache.unverified[key] = (
                 "" if any(_has_same_database_content(each, node, files_of) for each in others) else _UNVERIFIED
             )
-        doubt = _UNVERIFIED if node.check is not None and node.check.failure else cache.checked[key]
+        doubt = _UNVERIFIED if node.check is not None and node.check.failure else cache.unverified[key]
         return replace(node, check=replace(node.check or DataCheck(), unverified=doubt)) if doubt else node
 
     return replace(survey, nodes=tuple(map(mark_if_unverified, survey.nodes)))

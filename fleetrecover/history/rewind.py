@@ -12,13 +12,12 @@ from typing import IO
 
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.history import KeyHistory, encode_revision_key
-from fleetrecover.etcd.pages import BRANCH, LEAF, MAGIC, META, VERSION, fnv64a
+from fleetrecover.etcd.pages import BRANCH, LEAF, MAGIC, META, NO_FREELIST, VERSION, fnv64a
 from fleetrecover.etcd.protobuf import MASK64, encode_number_field
 
 _PAGE = 4096
 _NODE = 8 * _PAGE
 """The bytes at which a node is closed. Rounding up to whole pages then wastes little, whatever the size of the rows."""
-_NO_FREELIST = MASK64
 _UNKNOWN_TTL = 3600
 """Seconds for a lease that had ended before the snapshot was taken: Kubernetes' default for events."""
 
@@ -98,7 +97,7 @@ class _Writer:
     def write_meta_pages(self, root: int) -> None:
         self.file.seek(0)
         for txid in (0, 1):
-            meta = struct.pack("<IIIIQQQQQ", MAGIC, VERSION, _PAGE, 0, root, 0, _NO_FREELIST, self.pages, txid)
+            meta = struct.pack("<IIIIQQQQQ", MAGIC, VERSION, _PAGE, 0, root, 0, NO_FREELIST, self.pages, txid)
             page = struct.pack("<QHHI", txid, META, 0, 0) + meta + struct.pack("<Q", fnv64a(meta))
             self.file.write(page.ljust(_PAGE, b"\0"))
 

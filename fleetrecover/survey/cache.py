@@ -13,7 +13,7 @@ from typing import Any, TypeVar, cast
 from fleetrecover.commands import probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.etcd.bbolt import DbFacts
-from fleetrecover.etcd.salvage import Salvaged
+from fleetrecover.etcd.salvage import DatabaseDamage, Salvaged
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.facts import ContentComparison, DataCheck, Definition, NodeFacts, Sighting, Survey
 from fleetrecover.model import Command, Host, Result, Transport
@@ -58,7 +58,8 @@ class ReadCache:
     hooks: SurveyHooks = field(default_factory=SurveyHooks)
     hints: HostHints = field(default_factory=HostHints)
 
-    checked: dict[Hashable, str] = field(default_factory=dict)  # results of full database checks
+    checked: dict[Hashable, DatabaseDamage | None] = field(default_factory=dict)  # results of full database checks
+    unverified: dict[Hashable, str] = field(default_factory=dict)  # why no other member confirms a database, or ""
     compared: dict[Hashable, tuple[ContentComparison, ...]] = field(default_factory=dict)  # by the databases' facts
     outliers: dict[Hashable, DataCheck] = field(default_factory=dict)  # by database, as judged without a quorum
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict)  # database with WAL

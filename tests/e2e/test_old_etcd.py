@@ -11,6 +11,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_most
 from tests.e2e.snapshots import saved
 from tests.e2e.tool import original_containers
+from tests.etcd.damage import freelist_zeroed
 from tests.harness.fault_matrix import picture
 
 pytestmark = pytest.mark.lab
@@ -48,6 +49,21 @@ def test_repair_and_restore_on_3_2(fleet: Fleet) -> None:
     assert lab.etcdctl("etcd1", "del", "/before/", "--prefix").returncode == 0
     restored = tool.run("snapshot", "restore", "before", "--replace-living", "--yes", lab.name)
     assert restored.code == 0, restored.err
+    assert_whole(lab, tool, keys)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("members", "remedy"), [(3, "repair"), (1, "reset")])
+def test_one_run_recovers_a_member_with_a_damaged_list_of_free_pages(fleet: Fleet, members: int, remedy: str) -> None:
+    lab, tool = fleet(members, "3.2.21")
+    keys = lab.client().fill("/before/", 300)
+    lab.shell("etcd1", "docker stop etcd")
+    freelist_zeroed(lab.host("etcd1").path("/var/lib/etcd/member"), None)
+    lab.shell("etcd1", "docker start etcd")
+    if members > 1:
+        lab.wait_healthy(["etcd2", "etcd3"])
+    done = tool.run("recover", "--json", "--yes", lab.name)
+    assert (done.code, done.document["remedy"]) == (0, remedy), done.err
     assert_whole(lab, tool, keys)
 
 

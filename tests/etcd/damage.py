@@ -254,6 +254,15 @@ def old_leaf_moved_to_the_end(member, _past, number=30):
         overwrite(path, at, meta + struct.pack("<Q", fnv64a(meta)))
 
 
+def freelist_zeroed(member, _past):
+    """The list of free pages keeps its header. Only etcd 3.2 stores one."""
+    content = (member / "snap/db").read_bytes()
+    at = read_meta(lambda ranges: [content[offset : offset + size] for offset, size in ranges]).freelist * PAGE
+    count = struct.unpack_from("<H", content, at + 10)[0]
+    assert count
+    overwrite(member / "snap/db", at + 16, bytes(8 * count))
+
+
 def metas_zeroed(member, _past):
     overwrite(member / "snap/db", 0, bytes(2 * PAGE))
 

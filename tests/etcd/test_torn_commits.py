@@ -151,14 +151,14 @@ def test_no_database_that_lost_a_page_of_its_last_commit_passes_with_wrong_conte
         assert (
             verdict(new, commit.logged)
             == find_database_damage(pages(new), len(new), log_upto(commit.logged), files, thorough=True)
-            == ""
+            is None
         )
         # A crash before the meta page is written is no damage, whichever other pages arrived.
         for share in (1, 0.7, 0.4):
             interrupted = bytearray(old)
             for at in (at for at in written if rng.random() < share):
                 interrupted[at : at + PAGE] = new[at : at + PAGE]
-            assert verdict(interrupted, commit.logged) == "", f"interrupted commit {number}"
+            assert verdict(interrupted, commit.logged) is None, f"interrupted commit {number}"
         for at in written:
             torn = new[:at] + old[at : at + PAGE] + new[at + PAGE :]
             passes = not verdict(torn, commit.logged) or not verdict(torn, following.logged)

@@ -211,6 +211,18 @@ def test_every_write_is_saved(pasts, hosts, version, name):
     assert hosts.served(node, version) == past.state
 
 
+@pytest.mark.slow
+def test_a_member_with_a_zeroed_list_of_free_pages_keeps_its_database_and_casts_no_doubt(pasts, hosts):
+    past = pasts("3.2.21")
+    damage.freelist_zeroed(hosts.add(past), past)
+    hosts.add(past, name="n2")
+    assert "list of free pages" in local.inspect_path(hosts.members["n1"]).damage
+    node = hosts.examine()
+    assert "list of free pages" in node.damage and hosts.survey.node("n2").check is None
+    assert (node.pair.base.kind, node.pair.data_loss_risks) == (BaseKind.OWN, ())
+    assert hosts.served(node, "3.2.21") == past.state
+
+
 BOTH = [USUAL, pytest.param("3.4.23", marks=pytest.mark.slow)]
 OTHERS = [pytest.param(version, marks=pytest.mark.slow) for version in ("3.2.21", "3.6.14")]
 
@@ -591,7 +603,7 @@ def test_the_check_uses_far_less_memory_than_the_size_of_the_database(pasts):
             found = find_database_damage(snapshot.file_range_reader(file), size, None, LogFiles({}, {}, bytes, bytes))
             peaks.append(tracemalloc.get_traced_memory()[1])
             tracemalloc.stop()
-        assert found == ""
+        assert found is None
     assert min(peaks) < size / 10
 
 
@@ -664,7 +676,7 @@ def test_the_tree_check_on_the_host_agrees_with_the_local_walk(pasts, tmp_path, 
         rows = reader.read(verify_tree_and_read_rows(str(path), meta, integrity.compaction_floor(db), wanted))
         with suppress(FormatError):
             there = integrity.build_intact_tree(rows, wanted) if rows is not None else None
-        assert there == (None if here is None or here.missing else here)
+        assert there == (None if here is None or here.missing or here.freelist_fault else here)
         outcomes[there is None] += 1
     assert outcomes[True] and outcomes[False]
 
@@ -690,6 +702,22 @@ def busy_client(client, rng):
         ][: 10 if rng.random() < 0.2 else 8]
     )
     client.ask(path, body, check=False)
+
+
+@pytest.mark.slow
+def test_the_lists_of_free_pages_that_etcd_3_2_writes_are_sound(tmp_path):
+    rng, reader = random.Random(1), NodeReader(Host("n1", "127.0.0.1"), LocalTransport())
+    with Cluster("3.2.21", tmp_path, flags=damage.FLAGS) as cluster:
+        path = cluster.nodes[0].data / "member/snap/db"
+        for _ in range(12):
+            cluster.start_all()
+            for _ in range(rng.randint(1, 120)):
+                busy_client(damage.Client(cluster), rng)
+            cluster.stop(cluster.nodes[0], rng.choice((signal.SIGKILL, signal.SIGTERM)))
+            pages, db = snapshot.file_range_reader(io.BytesIO(path.read_bytes())), damage.facts_of(path)
+            meta = read_meta(pages)
+            assert meta.freelist < meta.high_water and integrity.verify_page_tree(pages, db).freelist_fault == ""
+            assert reader.read(verify_tree_and_read_rows(str(path), meta, integrity.compaction_floor(db), set()))
 
 
 @pytest.mark.parametrize("version", binaries.ALL)

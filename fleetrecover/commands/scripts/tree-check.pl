@@ -1,6 +1,6 @@
 # Walks a bbolt file by the rules of etcd/integrity.py. Standard input has the wanted keys, in hex.
 use strict;
-my ($path, $size, $root, $pages, $floor, $max_depth, $max_node, $max_answer) = @ARGV;
+my ($path, $size, $root, $pages, $freelist, $floor, $max_depth, $max_node, $max_answer) = @ARGV;
 my %wanted = map { chomp; (pack("H*", $_), 1) } <STDIN>;
 my ($main, $sub, $seen, $leaf_depth, $previous, $last, $put, %rows, @buckets) = ($floor, -1, "");
 open my $file, "<:raw", $path or die;
@@ -66,6 +66,19 @@ for (@buckets) {
   my ($name, $id, $inline) = ($_->[0], unpack "Q< x8 a*", $_->[1]);
   ($leaf_depth, $previous) = ();
   $id ? subtree($id, undef, 1, $name) : leaf(\$inline, undef, $name);
+}
+if ($freelist ne "none") {
+  die unless $freelist >= 2 and sysseek $file, $freelist * $size, 0 and 24 == sysread $file, my $head, 24;
+  my ($own, $flags, $count, $more, $long_count) = unpack "Q< v v V Q<", $head;
+  my ($start, $left) = $count == 0xFFFF ? (24, 8 * $long_count) : (16, 8 * $count);
+  die if $own != $freelist or $flags != 16 or $freelist + $more >= $pages or $start + $left > (1 + $more) * $size;
+  vec($seen, $_, 1)++ and die for $freelist .. $freelist + $more;
+  sysseek $file, $freelist * $size + $start, 0 or die;
+  for (; $left > 0; $left -= $size) {
+    my $length = $left < $size ? $left : $size;
+    $length == sysread $file, my $listed, $length or die;
+    $_ < 2 || $_ >= $pages || vec($seen, $_, 1)++ and die for unpack "Q<*", $listed;
+  }
 }
 my %kept = map { ($_->[0], substr ${$_->[1]}, $_->[2], $_->[3]) } grep { defined } $last, $put, values %rows;
 my $answer = join "", map { unpack("H*", $_) . " " . unpack("H*", $kept{$_}) . "\n" } keys %kept;

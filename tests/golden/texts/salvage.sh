@@ -3,7 +3,7 @@ tree-check: at most 60.073728 s, 8388608 bytes, exit codes 0
 shown: check every page of it's $HOME; a b with perl
 { printf %s '6b6579
 '; exec cat 'it'"'"'s $HOME; a b' >/dev/null 2>&1; } | LC_ALL=C perl -e '… tree-check.pl
-' -- 'it'"'"'s $HOME; a b' 4096 3 9 5 32 67108864 7340032 2>/dev/null || true
+' -- 'it'"'"'s $HOME; a b' 4096 3 9 none 5 32 67108864 7340032 2>/dev/null || true
 
 === file_part
 file-part: at most 600.0 s, 1048596 bytes, exit codes 0
