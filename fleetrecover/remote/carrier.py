@@ -222,7 +222,7 @@ def sshd_penalty_error(target: Target, greeting: str) -> Unreachable | None:
         return None
     return Unreachable(
         target.label,
-        _('{address} turns this address away for now. It says: "{banner}"', address=target.address, banner=_NOT_NOW),
+        _('sshd turns this address away for now. It says: "{banner}"', banner=_NOT_NOW),
         hint=_(
             "sshd does that after failed logins (PerSourcePenalties, by default for up to 10 minutes), and when it has "
             "too many new connections (MaxStartups). Wait, then run the same command again"

@@ -1,4 +1,7 @@
-"""Convert Paramiko and socket exceptions into errors that name the host, the cause and the next command."""
+"""Convert Paramiko and socket exceptions into errors that name the host, the cause and the next command.
+
+A reason leaves the host's address to the hint, so that hosts which fail in the same way share one line on the screen.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,7 @@ def unreachable_error(target: Target, error: BaseException, timeout: float, prox
     """Return the error for a failed connection. `proxy_output` is the ProxyCommand's stderr."""
     from paramiko import ChannelException  # noqa: PLC0415 - ssh(1)'s failures load no Paramiko
 
-    where = _("{address} port {port}", address=target.address, port=target.port)
+    where = _("port {port}", port=target.port)
     if target.proxy_command is not None:
         return _proxy_command_error(target, where, proxy_output)
     if isinstance(error, socket.gaierror):
@@ -87,20 +90,26 @@ def unreachable_error(target: Target, error: BaseException, timeout: float, prox
             target.label, format_text("{}: {}", where, _UNREACHABLE[error.errno]), hint=try_ssh_advice(target)
         )
     if isinstance(error, ChannelException):
-        return Unreachable(
-            target.label,
-            _("the gateway could not reach {location}: {args}", location=where, args=error.args[-1]),
-            hint=_(
-                "log in to the gateway and try `nc -vz {address} {port}`. The gateway may forbid TCP forwarding",
-                address=target.address,
-                port=target.port,
-            ),
-        )
+        return gateway_error(target, error.args[-1])
     proxy_output = str(error) or type(error).__name__
     return Unreachable(
         target.label,
         _("{location}: SSH handshake failed: {details}", location=where, details=proxy_output),
         hint=try_ssh_advice(target),
+    )
+
+
+def gateway_error(target: Target, output: str) -> Unreachable:
+    """Return the error for a gateway that cannot forward the connection."""
+    address, port = target.address, target.port
+    return Unreachable(
+        target.label,
+        _("the gateway could not reach {address} port {port}: {output}", address=address, port=port, output=output),
+        hint=_(
+            "log in to the gateway and try `nc -vz {address} {port}`. The gateway may forbid TCP forwarding",
+            address=address,
+            port=port,
+        ),
     )
 
 
@@ -126,8 +135,7 @@ def no_session_error(target: Target, error: BaseException, timeout: float) -> Un
 def session_timeout_error(target: Target, after: float) -> Unreachable:
     """Return the error for a server that accepts the login, and then opens no session in time."""
     reason = _(
-        "{address} accepted the login of {user}, but opened no session in {after:.0f} s. Nothing was run",
-        address=target.address,
+        "sshd accepted the login of {user}, but opened no session in {after:.0f} s. Nothing was run",
         user=target.user,
         after=after,
     )
@@ -136,7 +144,7 @@ def session_timeout_error(target: Target, after: float) -> Unreachable:
 
 def login_timeout_error(target: Target) -> Unreachable:
     """Return the error for a server that has answered, and then does not finish the login in time."""
-    reason = _("{address} answered, but the login timed out", address=target.address)
+    reason = _("sshd answered, but the login timed out")
     return Unreachable(target.label, reason, hint=connect_timeout_advice(target))
 
 
@@ -177,12 +185,7 @@ def session_refused_error(target: Target, why: str) -> Unreachable:
     """Return the error for a server that accepts the login but refuses a session."""
     return Unreachable(
         target.label,
-        _(
-            "{address} accepted the login of {user} but refused to start a command: {reason}",
-            address=target.address,
-            user=target.user,
-            reason=why,
-        ),
+        _("sshd accepted the login of {user} but refused to start a command: {reason}", user=target.user, reason=why),
         hint=_("check MaxSessions and ForceCommand in the node's sshd_config, and its memory and process limits"),
     )
 
@@ -193,12 +196,7 @@ def no_banner_error(target: Target, timeout: float, proxy_output: str = "") -> U
         return unreachable_error(target, TimeoutError(), timeout, proxy_output)
     return Unreachable(
         target.label,
-        _(
-            "{address} port {port} accepted the connection, but sent nothing for {timeout:g} s",
-            address=target.address,
-            port=target.port,
-            timeout=timeout,
-        ),
+        _("port {port} accepted the connection, but sent nothing for {timeout:g} s", port=target.port, timeout=timeout),
         hint=_(
             "{command}. The node may be overloaded, or its disk may be hung", command=connect_timeout_advice(target)
         ),
@@ -216,9 +214,8 @@ def no_common_algorithm_error(target: Target, error: Exception, server: Any) -> 
     return Unreachable(
         target.label,
         _(
-            "{name} at {address} offers no algorithm for {subject} that Paramiko supports. It offers {offered}",
+            "{name} offers no algorithm for {subject} that Paramiko supports. It offers {offered}",
             name=name,
-            address=target.address,
             subject=what,
             offered=", ".join(offered) or _("nothing"),
         ),
@@ -464,8 +461,7 @@ def login_failed_error(
     return LoginFailed(
         target.label,
         _(
-            "{address} refused the login of {user}. Tried {keys}{reason}{not_offered}",
-            address=target.address,
+            "sshd refused the login of {user}. Tried {keys}{reason}{not_offered}",
             user=target.user,
             keys=keys,
             reason=format_text(" ({})", why) if why else "",
@@ -490,21 +486,19 @@ def no_password_error(
             hint=_("change it with `ssh {route}`, then run the same command again", route=format_ssh_arguments(target)),
         )
     if credentials.was_refused(account):
-        reason = _("{address} refused the password of {user}", address=target.address, user=target.user)
+        reason = _("sshd refused the password of {user}", user=target.user)
         hint = _("check the password, and that sshd lets {user} log in with one", user=target.user)
         hint = join_text("; ", [hint, locked_account_advice(target.user)])
         return LoginFailed(target.label, reason, hint=_prepend_user_advice(target, hint))
     if credentials.is_withheld(account):
         return LoginFailed(target.label, _WITHHELD, hint=_("check ${variable}", variable=account.kind.value))
     if credentials.has_accepted(account) and credentials.prompt is not None:
-        reason = _("{address} did not complete the login of {user}", address=target.address, user=target.user)
+        reason = _("sshd did not complete the login of {user}", user=target.user)
         return LoginFailed(target.label, reason, hint=try_ssh_advice(target))
     if credentials.is_given(account.kind) and credentials.prompt is None:
-        reason = _("{address} asks for more than a password", address=target.address)
+        reason = _("sshd asks for more than a password")
         return LoginFailed(target.label, reason, hint=_("run the command on a terminal, and answer its questions"))
-    reason = _(
-        "{address} asks for the password of {user}, and none was given", address=target.address, user=target.user
-    )
+    reason = _("sshd asks for the password of {user}, and none was given", user=target.user)
     if refusal is not None:
         reason = _("{refusal}. It may take a password, but none was given", refusal=refusal.reason)
     hint = _(

@@ -76,6 +76,7 @@ def has_too_many_auth_failures(stderr: str) -> bool:
 
 def parse_ssh_error(target: Target, stderr: str, timeout: float) -> RemoteError:
     """Convert ssh's stderr to an error of the right type."""
+    stderr = _remove_own_address(target, stderr)
     lines = [line.strip() for line in stderr.splitlines() if line.strip() and not _NOISE.search(line)]
     shown = join_text("; ", lines[-4:]) or _("no error output")
     cause = _classify_ssh_failure(stderr)
@@ -88,30 +89,19 @@ def parse_ssh_error(target: Target, stderr: str, timeout: float) -> RemoteError:
     if cause == "silent":
         return failures.no_banner_error(target, timeout)
     if cause == "forward":
-        return Unreachable(
-            target.label,
-            _(
-                "the gateway could not reach {address} port {port}: {output}",
-                address=target.address,
-                port=target.port,
-                output=shown,
-            ),
-            hint=_(
-                "log in to the gateway and try `nc -vz {address} {port}`. The gateway may forbid TCP forwarding",
-                address=target.address,
-                port=target.port,
-            ),
-        )
+        return failures.gateway_error(target, shown)
+    reason = _describe_network_failure(stderr, timeout) or _("ssh reports: {output}", output=shown)
     return Unreachable(
         target.label,
-        _(
-            "{address} port {port}: {reason}",
-            address=target.address,
-            port=target.port,
-            reason=_describe_network_failure(stderr, timeout) or _("ssh reports: {output}", output=shown),
-        ),
+        _("port {port}: {reason}", port=target.port, reason=reason),
         hint=failures.connect_timeout_advice(target) if "timed out" in stderr else failures.try_ssh_advice(target),
     )
+
+
+def _remove_own_address(target: Target, stderr: str) -> str:
+    """Return ssh's words without the host's address, so that they match those of other hosts. A jump host's stays."""
+    stderr = stderr.replace(f"{target.user}@{target.address}: ", "")
+    return re.sub(rf" (from|by|to host) {re.escape(target.address)} port \d+(:\d+)?", "", stderr)
 
 
 def _classify_ssh_failure(stderr: str) -> str:
@@ -133,8 +123,7 @@ def _login_refused_error(target: Target, shown: str) -> LoginFailed:
     return LoginFailed(
         target.label,
         _(
-            "{address} refused the login of {user} with {keys}; ssh reports: {output}",
-            address=target.address,
+            "sshd refused the login of {user} with {keys}; ssh reports: {output}",
             user=target.user,
             keys=keys,
             output=shown,
@@ -179,8 +168,7 @@ def _algorithm_mismatch_error(target: Target, found: re.Match[str]) -> Unreachab
     return Unreachable(
         target.label,
         _(
-            "{address} and ssh have no {subject} in common. The server offers {offer}",
-            address=target.address,
+            "sshd and ssh have no {subject} in common. The server offers {offer}",
             subject=found["what"],
             offer=found["offer"],
         ),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
@@ -17,6 +18,7 @@ from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.connection import KnownKeysOnly
 from fleetrecover.remote.failures import ShownKey
 from fleetrecover.remote.known_hosts import HostKey, Trust, fingerprint
+from fleetrecover.remote.openssh_errors import parse_ssh_error
 from fleetrecover.remote.sockets import LookupTimeout
 
 SHOWN = ShownKey("ssh-ed25519", fingerprint(b"shown"))
@@ -152,7 +154,7 @@ def test_incompatible_algorithms_are_named(said: str, part: str, offer: list[str
     server = Server("SSH-2.0-OpenSSH_6.6.1", offered={part: [*offer, "kex-strict-s-v00@openssh.com"]})
     error = failures.no_common_algorithm_error(target(), Exception(f"Incompatible ssh peer ({said})"), server)
     assert error.message.endswith(f"It offers {', '.join(offer)}")
-    assert "OpenSSH_6.6.1 at 10.0.0.1" in error.message
+    assert "OpenSSH_6.6.1 offers" in error.message
     assert f"`{line} +{','.join(offer)}`" in str(error.hint)
     assert 'client = "openssh"' in str(error.hint)
 
@@ -235,7 +237,7 @@ def test_a_dns_timeout_is_not_reported_as_a_connection_timeout() -> None:
     lookup = failures.unreachable_error(target(), LookupTimeout("the DNS lookup of node-1 timed out after 10 s"), 10)
     connection = failures.unreachable_error(target(), TimeoutError("resolved, but silent"), 10)
     assert lookup.message == "etcd1: the DNS lookup of node-1 timed out after 10 s"
-    assert connection.message == "etcd1: 10.0.0.1 port 2222 timed out after 10 s"
+    assert connection.message == "etcd1: port 2222 timed out after 10 s"
 
 
 @pytest.mark.parametrize("user", [None, "root"])
@@ -243,3 +245,39 @@ def test_a_refused_password_says_how_to_name_a_user_if_none_was_named(user):
     credentials = SimpleNamespace(was_refused=lambda account: True)
     hint = failures.no_password_error(target(asked=Query("node-1", user)), credentials).hint
     assert hint.startswith("the inventory names no user") is (user is None) and "faillock" in hint
+
+
+def report_by_ssh(stderr: str):
+    return lambda host: parse_ssh_error(host, stderr.format(address=host.address), 10)
+
+
+FAILURES = {
+    "key": lambda host: failures.login_failed_error(host, ["/k"]),
+    "password": lambda host: failures.no_password_error(host, SimpleNamespace(was_refused=lambda account: True)),
+    "port": lambda host: failures.unreachable_error(host, OSError(errno.ECONNREFUSED, "refused"), 10),
+    "timeout": lambda host: failures.unreachable_error(host, TimeoutError(), 10),
+    "handshake": lambda host: failures.unreachable_error(host, EOFError(), 10),
+    "no-banner": lambda host: failures.no_banner_error(host, 10),
+    "slow-login": failures.login_timeout_error,
+    "slow-session": lambda host: failures.session_timeout_error(host, 120),
+    "no-session": lambda host: failures.session_refused_error(host, "open failed"),
+    "ssh-key": report_by_ssh("root@{address}: Permission denied (publickey)."),
+    "ssh-many-keys": report_by_ssh(
+        "Received disconnect from {address} port 2222:2: Too many authentication failures\n"
+        "Disconnected from {address} port 2222"
+    ),
+    "ssh-port": report_by_ssh("ssh: connect to host {address} port 2222: Connection refused"),
+    "ssh-timeout": report_by_ssh("ssh: connect to host {address} port 2222: Connection timed out"),
+    "ssh-closed": report_by_ssh("Connection closed by {address} port 2222"),
+}
+
+
+@pytest.mark.parametrize("name", FAILURES)
+def test_hosts_that_fail_in_the_same_way_have_the_same_reason(name: str) -> None:
+    """Only equal reasons share a line on the screen."""
+    first, second = FAILURES[name](target()), FAILURES[name](target(label="etcd2", address="10.0.0.2"))
+    assert first.reason == second.reason
+
+
+def test_a_refusal_by_a_jump_host_keeps_its_address() -> None:
+    assert "root@10.0.0.10: " in parse_ssh_error(target(), "root@10.0.0.10: Permission denied (publickey).", 10).reason
