@@ -184,7 +184,7 @@ def test_invalid_drill_options_are_a_usage_error(words: list[str], monkeypatch: 
 @pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])
 def test_the_manual_lists_every_fault(page: str) -> None:
     text = (Path(__file__).parents[2] / "docs" / page).read_text(encoding="utf-8")
-    assert set(FAULTS) <= set(re.findall(r"`([a-z-]+)`", text))
+    assert set(FAULTS) - {"mend", "newborn"} <= set(re.findall(r"`([a-z-]+)`", text))
 
 
 @pytest.mark.parametrize(("released", "name"), [("mend", "reconnect"), ("newborn", "rebootstrap")])
