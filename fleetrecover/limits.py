@@ -1,6 +1,6 @@
 """Every timeout, wait and retry policy, defined once, in seconds, with its reason.
 
-Size limits are in `bounds.py`. Those that a user can meet are in `docs/limits.md`: `python -m tests.limits >docs/limits.md`.
+Size limits are in `bounds.py`.
 """
 
 from __future__ import annotations
