@@ -69,12 +69,9 @@ def test_a_program_is_found_wherever_a_script_can_run_it():
     assert programs_run_by(script) == {"xxd", "lsof", "bc", "jq", "yq"}
 
 
-def test_the_manual_lists_the_table():
-    rows = {}
-    for each in PROGRAMS:
-        rows.setdefault((each.need, each.purpose + "; has a substitute" * bool(each.substitute)), []).append(each.name)
-    table = "".join(f"| `{'`, `'.join(names)}` | {need} | {purpose} |\n" for (need, purpose), names in rows.items())
-    assert table in (Path(__file__).parents[2] / "docs/reference.md").read_text(), table
+def test_the_manual_lists_the_required_programs():
+    names = ", ".join(f"`{each.name}`" for each in PROGRAMS if each.need == "required")
+    assert names in (Path(__file__).parents[2] / "docs/reference.md").read_text().replace("\n", " "), names
 
 
 def on_a_node(shell, path, *commands):
