@@ -21,7 +21,7 @@ from tests.e2e.test_init import init
 from tests.e2e.tool import ROOT, Ran
 from tests.pictures import LANGUAGES, screen
 from tests.pictures.outage import record, record_machines_off
-from tests.site.test_pages import WRITTEN, commands
+from tests.site.test_pages import WRITTEN, commands, playbook
 
 pytestmark = pytest.mark.lab
 
@@ -106,6 +106,51 @@ def test_the_commands_that_bring_deletions_back_run_as_printed_without_an_invent
             assert client.keys("/registry/namespaces/shop")
 
 
+@pytest.mark.slow
+def test_the_playbook_tells_a_recovery_from_a_refusal_and_from_nothing_to_do(fleet: Fleet, tmp_path: Path) -> None:
+    """Only the cluster's name is replaced, and `--dead` is added as the page says."""
+    lab, tool = fleet(3)
+    lab.client().fill("/k/", 20, 20)
+    environment = tool.environment | {
+        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "ANSIBLE_HOME": str(tmp_path / "ansible"),
+        "ANSIBLE_NOCOLOR": "1",
+        "LC_ALL": "C.UTF-8",
+    }
+
+    def play(options: str = "") -> tuple[int, int, str]:
+        """Return the numbers of changed and of failed tasks, and Ansible's output."""
+        path = tmp_path / "recover.yml"
+        path.write_text(playbook("automation.md").replace("--yes prod", f"--yes {lab.name} {options}"))
+        argv = [sys.executable, "-m", "ansible", "playbook", str(path)]
+        done = subprocess.run(
+            argv, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+        )
+        recap = re.search(r"changed=(\d+) +unreachable=0 +failed=(\d+)", done.stdout)
+        assert recap, done.stdout + done.stderr
+        return int(recap[1]), int(recap[2]), done.stdout
+
+    changed, failed, output = play()
+    assert (changed, failed) == (0, 0), output
+
+    for name in ("etcd2", "etcd3"):
+        lab.wipe(name)
+    changed, failed, output = play()
+    assert (changed, failed, lab.client().count("/k/")) == (1, 0, 20), output
+
+    lab.wipe("etcd2")
+    lab.power_off("etcd3")
+    changed, failed, output = play()
+    assert (changed, failed, '"rc": 12' in output) == (0, 1, True), output
+
+    # Both of these exit with 10.
+    changed, failed, output = play("--dead etcd3")
+    assert (changed, failed, lab.client().count("/k/")) == (1, 0, 20), output
+    assert '"result.next_steps": [' in output, output
+    changed, failed, output = play("--dead etcd3")
+    assert (changed, failed, '"rc": 10' in output) == (0, 1, True), output
+
+
 def wording(text: str) -> str:
     """A screen without what differs between runs: ids, numbers, line breaks, and the notes on slow steps."""
     lasting = re.sub(r"(?m)^   · .*(\n {7}.*)*", "", text)
@@ -136,10 +181,8 @@ def test_the_recorded_screens_of_two_machines_off_are_current(fleet: Fleet, endi
 
 ELSEWHERE = {
     *("lab up", "lab break etcd2 wipe", "lab break etcd3 wipe", "lab down"),  # above
-    "diagnose --from fleetrecover/lab/outage.json",  # tests/lab/test_probe.py
     "drill --interactive",  # test_drill.py
-    "drill --kubernetes-version 1.34.3",  # test_kubernetes.py, and the next
-    "lab up --kubernetes-version 1.34.3 --etcd 3.5.16 --runtime static-pod",
+    "lab up --kubernetes-version 1.34.3 --etcd 3.5.16 --runtime static-pod",  # test_kubernetes.py
     "snapshot restore s3://backups/prod/nightly.zip",  # test_bucket.py
     "snapshot restore ./backups/nightly.zip",  # test_new_hosts.py
     "snapshot restore ./backups/nightly.zip --like etcd-inspect.json",  # test_snapshots.py
@@ -208,17 +251,14 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
         made = init(lab, tmp_path, "init", "--from", *source, "-o", str(tmp_path / f"{number}.toml"))
         assert made.returncode == 0, made.stderr
 
-    left.remove("lab break etcd1 delete")
     BREAKAGES["delete"](lab, "etcd1")
     assert tool.run("history").code == 0
 
     lab.client().fill("/k/", 20, 20)
-    typed("snapshot save")
     typed("snapshot save everything")
     typed(
         "snapshot save before-upgrade --fetch ./backups", "snapshot", "save", "before-upgrade", "--fetch", str(backups)
     )
-    typed("snapshot list --local ./backups", "snapshot", "list", "--local", str(backups))
     for line in ("snapshot schedule --every 12h --keep 6", "snapshot list", "snapshot status", "snapshot unschedule"):
         typed(line)
     typed("snapshot prune --keep 6", more=yes)
@@ -233,7 +273,6 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
 
     copy = tmp_path / "copy"
     shutil.copytree(lab.host("etcd1").path("/var/lib/etcd"), copy)
-    typed("inspect DIR", "inspect", str(copy))
     typed("inspect /path/to/a/copy", "inspect", str(copy / "member"))
     for name in ("etcd2", "etcd3"):
         lab.wipe(name)
@@ -256,7 +295,6 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     typed("recover --method reset", more=yes)
     lab.wipe("etcd2")
     typed("recover", more=yes)
-    typed("recover --yes prod", "recover", *yes)
     typed("clean --finished --accept-loss 9,unknown", more=("--dry-run",))
     # 20 if the undone run's backup has more elections than the cluster: clean then asks for --accept-loss
     typed("clean --finished", more=yes, codes=(0, 20))
