@@ -37,7 +37,6 @@ plugins:
             Platforms and versions: 平台与版本
             Background: 原理
             Reference: 参考
-            For developers: 开发者文档
             Overview: 概览
             Commands: 命令
             Exit codes and errors: 退出码与错误信息
@@ -59,10 +58,10 @@ not_in_nav: |
 nav:
   - Home: index.md
   - Outage: [recover.md, options.md, troubleshooting.md, clients.md, runbook.md, snapshots.md, history.md]
-  - Setup: [install.md, inventory.md, ssh.md]
+  - Setup: [install.md, inventory.md, ssh.md, automation.md]
   - Preparation: [check.md, lab.md]
-  - Platforms and versions: [runtimes.md, versions.md]
-  - Background: [data-loss.md, how-it-works.md, testing.md, comparison.md]
+  - Platforms and versions: [rke.md, runtimes.md, versions.md]
+  - Background: [data-loss.md, how-it-works.md, testing.md]
   - Reference:
       - Overview: reference.md
       - Commands: reference/commands/index.md
@@ -70,4 +69,3 @@ nav:
       - Findings: reference/findings/index.md
       - limits.md
       - schema/README.md
-  - For developers: [design.md, test-suite.md]

@@ -33,6 +33,9 @@ from fleetrecover.language.translator import load_chinese_translator  # noqa: E4
 PACKAGE = ROOT / "fleetrecover"
 LANGUAGES: dict[str, Callable[[str], str]] = {"": str, ".zh": load_chinese_translator().translate}
 """The translation function for each page suffix."""
+FOR_DEVELOPERS = ("design.md", "test-suite.md")
+"""The pages of docs/ that the site leaves out."""
+EXAMPLE = "hosts.example.toml"
 
 WORDS = {
     "": {
@@ -205,13 +208,19 @@ def findings() -> dict[str, Told]:
     for path in sorted(PACKAGE.rglob("*.py")):
         if "FindingType" not in (source := path.read_text(encoding="utf-8")) and ".variant(" not in source:
             continue
-        for declared in vars(import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))).values():
-            if isinstance(declared, FindingType):
+        for value in vars(import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))).values():
+            for declared in _finding_types_in(value):
                 told = found[declared.code]
                 told.severities[declared.severity.name] = None
                 told.messages |= dict.fromkeys(_template_of(declared.message))
                 told.advice |= dict.fromkeys(_template_of(declared.advice))
     return dict(sorted(found.items()))
+
+
+def _finding_types_in(value: object) -> list[FindingType]:
+    """A module declares a finding type by itself, or several in a tuple or a dict."""
+    values = value.values() if isinstance(value, dict) else value if isinstance(value, tuple) else [value]
+    return [each for each in values if isinstance(each, FindingType)]
 
 
 def _template_of(template: str) -> list[str]:
@@ -343,21 +352,18 @@ def finding_pages(base: Path) -> None:
 def main(target: Path) -> None:
     """Bring all pages together."""
     shutil.rmtree(target, ignore_errors=True)
-    shutil.copytree(ROOT / "docs", target, ignore=shutil.ignore_patterns("requirements.txt"))
+    shutil.copytree(ROOT / "docs", target, ignore=shutil.ignore_patterns("requirements.txt", *FOR_DEVELOPERS))
     for path in target.rglob("*.md"):
         text = path.read_text(encoding="utf-8")
-        path.write_text(_links(text), encoding="utf-8")
+        path.write_text(text.replace(f"(../{EXAMPLE})", "(reference/example.md)"), encoding="utf-8")
+    example = (ROOT / EXAMPLE).read_text(encoding="utf-8")
+    write(target / "reference", "example", "", f"# {EXAMPLE}\n\n```toml\n{example}```\n")
     for name, make in (
         ("commands", commands),
         ("exit-codes", exit_codes),
         ("findings", finding_pages),
     ):
         make(target / "reference" / name)
-
-
-def _links(text: str) -> str:
-    """Turn links to files outside docs/ into plain text, because the site does not have them."""
-    return re.sub(r"\[([^\]\n]+)\]\((?:\.\./)+(?!schema)[^)]+\)", r"\1", text)
 
 
 if __name__ == "__main__":

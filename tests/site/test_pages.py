@@ -32,7 +32,7 @@ HEADING = re.compile(r"^#+ (.+)$", re.MULTILINE)
 PATH = re.compile(r"[` ]((?:tests|benchmarks|deploy)/[\w/.-]+|fleetrecover/language/[\w.]+)")
 MODULE = re.compile(r"python -m ([\w.]+)")
 NUMBER = re.compile(r"\d+(?:[.,]\d+)+|\d{3,}")
-WRITTEN = [*sorted(ROOT.glob("README*.md")), *sorted((ROOT / "docs").glob("*.md"))]
+WRITTEN = [*sorted(ROOT.glob("README*.md")), *sorted((ROOT / "docs").glob("*.md")), ROOT / "benchmarks/README.md"]
 TEXT = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 
 
@@ -67,7 +67,7 @@ def problem(words: list[str], entries: dict[str, ManualEntry]) -> str:
 def test_every_command_in_the_pages_parses(pages: Path) -> None:
     entries = {entry.path: entry for entry in list_manual_entries(build_click_group())}
     wrong = []
-    files = [ROOT / "README.md", ROOT / "README.zh.md", *sorted(pages.rglob("*.md"))]
+    files = [*WRITTEN, *sorted((pages / "reference").rglob("*.md"))]
     for path in files:
         for line in commands(path.read_text(encoding="utf-8")):
             if re.match(r"[A-Z…\[‹]|COMMAND", line) or not line or not line.isascii():
@@ -103,9 +103,9 @@ def test_the_readme_names_the_current_version_before_its_first_command(name: str
     assert re.findall(r"\d+\.\d+\.\d+", introduction) == [__version__]
 
 
-def test_the_readme_takes_its_figures_from_the_pages() -> None:
+def test_the_readme_takes_its_figures_from_the_benchmarks() -> None:
     figures = (ROOT / "README.md").read_text(encoding="utf-8").split("## Figures")[1].split("\n## ")[0]
-    sources = "".join((ROOT / "docs" / name).read_text(encoding="utf-8") for name in ("testing.md", "data-loss.md"))
+    sources = (ROOT / "benchmarks/README.md").read_text(encoding="utf-8")
     assert set() < set(NUMBER.findall(figures)) <= set(NUMBER.findall(sources))
 
 
@@ -118,9 +118,9 @@ def anchors(text: str) -> list[str]:
     return found
 
 
-def test_every_link_leads_to_a_page(pages: Path) -> None:
+def test_every_link_leads_to_a_page_in_a_checkout_and_in_the_site(pages: Path) -> None:
     wrong = []
-    for path in [*sorted(ROOT.glob("*.md")), *sorted(pages.rglob("*.md"))]:
+    for path in sorted({*ROOT.glob("*.md"), *WRITTEN, *pages.rglob("*.md")}):
         for link in LINK.findall(TEXT.sub("", path.read_text(encoding="utf-8"))):
             name, _, anchor = link.partition("#")
             if "://" in link or link.startswith("mailto:"):
@@ -133,6 +133,20 @@ def test_every_link_leads_to_a_page(pages: Path) -> None:
     assert not wrong, "\n".join(wrong)
 
 
+def test_the_site_has_no_page_for_developers(pages: Path) -> None:
+    assert {path.name for path in (ROOT / "docs").glob("*.md")} - {path.name for path in pages.glob("*.md")} == {
+        "design.md",
+        "test-suite.md",
+    }
+
+
+def test_the_inventory_page_names_every_key_of_the_example() -> None:
+    keys = set(re.findall(r"(?m)^(?:# )?(\w+) = ", (ROOT / "hosts.example.toml").read_text(encoding="utf-8")))
+    assert {"cluster", "path_style"} <= keys
+    for name in ("inventory.md", "inventory.zh.md"):
+        assert keys <= set(re.findall(r"`(\w+)`", (ROOT / "docs" / name).read_text(encoding="utf-8")))
+
+
 def test_each_command_and_exit_code_has_its_page_in_both_languages(pages: Path) -> None:
     base = pages / "reference"
     kinds = [
@@ -142,7 +156,7 @@ def test_each_command_and_exit_code_has_its_page_in_both_languages(pages: Path) 
         f"commands/{entry.path.replace(' ', '-')}" for entry in list_manual_entries(build_click_group()) if entry.path
     ]
     wanted += [f"exit-codes/{kind.code}" for kind in kinds]
-    for name in [*wanted, "findings/force-flag", "findings/unaccounted"]:
+    for name in [*wanted, "findings/force-flag", "findings/unaccounted", "findings/ghost-member", "findings/host-key"]:
         for ending in (".md", ".zh.md"):
             assert (base / f"{name}{ending}").exists(), name + ending
 
@@ -151,6 +165,15 @@ def test_an_error_is_listed_by_its_message_with_its_advice_under_its_exit_code(p
     usage = (pages / "reference/exit-codes/2.md").read_text(encoding="utf-8")
     assert "| unknown task: ‹task› | one of: ‹choices› |" in usage
     assert "UsageError" not in usage
+
+
+def playbook(page: str) -> str:
+    [block] = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs" / page).read_text(encoding="utf-8"), re.DOTALL)
+    return block
+
+
+def test_the_chinese_page_has_the_playbook_that_the_lab_runs() -> None:
+    assert playbook("automation.zh.md") == playbook("automation.md")
 
 
 def test_the_chinese_runbook_has_the_blocks_that_the_lab_types() -> None:
