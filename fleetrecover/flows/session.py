@@ -11,7 +11,10 @@ A Flow supplies the survey, the comparison of two surveys and the work. recover,
 
 from __future__ import annotations
 
+import getpass
+import os
 import secrets
+import socket
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -219,7 +222,7 @@ def open_run_journal(
     """Open the run's journal and write its `begin` record. If the block raises, write an `end` record with the error."""
     journal = Journal.open(cluster, run)
     try:
-        journal.write("begin", command=command, cluster=cluster, **begin_fields)
+        journal.write("begin", command=command, cluster=cluster, operator=_name_operator(), **begin_fields)
         try:
             yield journal
         except BaseException as error:
@@ -227,6 +230,11 @@ def open_run_journal(
             raise
     finally:
         journal.close()
+
+
+def _name_operator() -> str:
+    """Return who runs this command, as USER@HOST. Under sudo, USER is the one who typed it."""
+    return f"{os.environ.get('SUDO_USER') or getpass.getuser()}@{socket.gethostname()}"
 
 
 def lock_nodes(env: Environment, nodes: Sequence[NodeFacts], run: str, cache: ReadCache | None = None) -> NodeLease:

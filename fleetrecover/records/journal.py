@@ -27,6 +27,8 @@ from fleetrecover.util.text import dump_safe_json
 
 TEMPLATES = "templates"
 """The optional key of an event that lets `report` translate its messages. `read_events` does not return it."""
+OPERATOR = "operator"
+"""The optional key of a `begin` event that says who ran the command. A support archive leaves it out."""
 CONTINUES = "continues"
 """The optional key of a `begin` event that names the run whose command has started this one, and whose journal has its steps."""
 

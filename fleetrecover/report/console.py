@@ -31,7 +31,13 @@ from fleetrecover.report.data_loss import describe_loss_after_recovery
 from fleetrecover.report.ending import print_ending
 from fleetrecover.report.fit import Cut
 from fleetrecover.report.losses import print_leased_keys, print_lost_objects, print_plan_losses
-from fleetrecover.report.outcomes import MARKS, format_check_status, format_member_shortfall, format_outcome
+from fleetrecover.report.outcomes import (
+    MARKS,
+    format_check_counts,
+    format_check_status,
+    format_member_shortfall,
+    format_outcome,
+)
 from fleetrecover.report.overview import (
     UNREACHABLE,
     WAL_UNSEEN,
@@ -362,24 +368,17 @@ def print_run_commands(out: Console, run: str, cleaning: str) -> None:
 
 def print_verification(out: Console, verification: Verification, *, verbose: bool, dead: Sequence[str] = ()) -> None:
     """Print how many checks passed, and the others. `verbose` lists every check. `dead` hosts share one line."""
-    # A check that lacks only the dead hosts has nothing to say.
+    # A check that lacks only the dead hosts is counted, but needs no line of its own.
     checks = [
         check
         for check in verification.checks
         if not (check.status == "unknown" and check.unseen and set(check.unseen) <= set(dead))
     ]
-    statuses = [check.status for check in checks]
-    line = _(
-        "Verify: {passed_count} of {checks_count} checks passed",
-        passed_count=statuses.count("ok"),
-        checks_count=len(checks),
-    )
+    line = _("Verify: {counts}", counts=format_check_counts([check.status for check in verification.checks]))
     if verification.hash_equal and len(verification.members) > 1:
         line += _(", hashes match")
-    if unknown := statuses.count("unknown"):
-        line += _(", {count} unknown", count=unknown)
     if dead:
-        line = join_text(". ", [line, _("Declared dead, and not checked: {hosts}", hosts=", ".join(dead))])
+        line = join_text(". ", [line, _("Declared dead: {hosts}", hosts=", ".join(dead))])
     print_wrapped(out, line, then="  ")
     shown = verification.checks if verbose else tuple(check for check in checks if check.status != "ok")
     print_verification_checks(out, replace(verification, checks=shown), advise=verbose)
@@ -566,7 +565,7 @@ def _print_session(out: Console, session: Session) -> None:
         print_wrapped(out, line, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
         for doubt in act.doubts:
             print_wrapped(out, _("result was temporarily unknown: {doubt}", doubt=doubt), first=" " * 7, then=" " * 9)
-    for check in session.report.get("checks") or ():
+    for check in session.checks:
         name = str(check.get("name"))
         hint = "" if check.get("ok") else failed_check_advice(name)
         _print_check(out, format_check_status(check), name, str(check.get("detail")), hint)

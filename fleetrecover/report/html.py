@@ -5,15 +5,15 @@ The page is built as a tree and serialized by the standard library, so text from
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 from xml.etree.ElementTree import Element, SubElement, tostring
 
-from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
+from fleetrecover.language import _, pluralize
 from fleetrecover.language.pages import translate_page
-from fleetrecover.report import losses
-from fleetrecover.report.outcomes import format_check_status, format_outcome
-from fleetrecover.report.summary import build_run_summary, join_sentences, list_remaining_backups
+from fleetrecover.report import losses, sessions
+from fleetrecover.report.outcomes import format_check_counts, format_check_status, format_outcome
+from fleetrecover.report.summary import build_run_summary, list_remaining_backups
 from fleetrecover.report.svg import draw_members_before_after, draw_timeline
 from fleetrecover.report.timeline import Session, StepRecord, Timeline
 from fleetrecover.steps.labels import step_display_name
@@ -101,114 +101,34 @@ def _add_summary(body: Element, story: Timeline) -> None:
 
 
 def _add_session(body: Element, session: Session, number: int, total: int) -> None:
-    title = f"fleetrecover {session.command}" if session.command else _("Incomplete session")
-    SubElement(body, "h2").text = title + (
+    SubElement(body, "h2").text = sessions.format_session_command(session) + (
         _(" (session {number} of {total})", number=number, total=total) if total > 1 else ""
     )
-    _add_name_value_table(
-        body,
-        [
-            (_("started"), session.begun),
-            (_("ended"), session.ended or session.outcome_text),
-            (_("outcome"), format_outcome(session.outcome or "")),
-            (_("declared dead"), ", ".join(session.dead)),
-            (_("survivor"), session.survivor or ""),
-            (_("error"), session.error or ""),
-            *_build_result_rows(session.report),
-        ],
-    )
+    _add_name_value_table(body, sessions.build_session_rows(session))
     if session.diagnosis:
-        _add_diagnosis(body, session.diagnosis)
+        _add_diagnosis(body, session)
     if session.losses:
         SubElement(body, "h3").text = losses.format_losses_heading(session.losses)
         _add_name_value_table(body, losses.loss_summary_rows(session.losses))
         if objects := losses.lost_object_rows(session.losses):
             _add_table(body, losses.COLUMNS, objects)
-    if session.report.get("checks"):
+    if session.checks:
         SubElement(body, "h3").text = _("The final check")
-        rows = [(format_check_status(c), c.get("name"), c.get("detail")) for c in session.report["checks"]]
-        _add_table(body, ("", _("check"), _("result")), rows)
+        SubElement(body, "p").text = format_check_counts([format_check_status(check) for check in session.checks])
+        _add_table(body, sessions.CHECK_COLUMNS, sessions.build_check_rows(session))
     if session.acts:
         SubElement(body, "h3").text = _("What was done")
         _add_steps_table(body, session.acts)
 
 
-def _build_result_rows(report: Mapping[str, Any]) -> list[tuple[str, str]]:
-    if not report:
-        return []
-    named = {
-        "revision_before": _("revision before"),
-        "revision_after": _("revision after"),
-        "seconds_to_writable": _("seconds until writable"),
-        "seconds_to_whole": _("seconds until complete"),
-        "hash_equal": _("equal hash on all members"),
-    }
-    if len(report.get("members") or ()) == 1:  # there was nothing to compare
-        del named["hash_equal"]
-    words = {True: _("yes"), False: _("no")}
-    rows = [(title, report[key]) for key, title in named.items() if report.get(key) is not None]
-    rows = [(title, words[value] if isinstance(value, bool) else str(value)) for title, value in rows]
-    return rows + [(_("left out: {name}", name=name), str(why)) for name, why in (report.get("left_out") or {}).items()]
-
-
-def _add_diagnosis(body: Element, diagnosis: Mapping[str, Any]) -> None:
+def _add_diagnosis(body: Element, session: Session) -> None:
     SubElement(body, "h3").text = _("State before the first change")
-    SubElement(body, "p").text = format_text("{}: {}", code_to_message(diagnosis.get("verdict")), diagnosis.get("why"))
-    choice = diagnosis.get("survivor")
-    if choice:
-        _add_name_value_table(
-            body,
-            [
-                (_("survivor"), choice.get("name")),
-                (_("why"), choice.get("why")),
-                (_("proof"), choice.get("proof")),
-                (
-                    _("WALs read"),
-                    _(
-                        "{logs_read} of {logs_needed} needed",
-                        logs_read=choice.get("logs_read"),
-                        logs_needed=choice.get("logs_needed"),
-                    ),
-                ),
-                (_("WALs missing"), ", ".join(choice.get("missing") or ())),
-                (_("may be missing"), join_sentences(choice.get("may_miss") or ())),
-                (_("reasons"), join_text("; ", choice.get("doubts") or ())),
-                (_("what this choice loses"), choice.get("loses") or ""),
-            ],
-        )
-    _add_table(
-        body,
-        (_("node"), _("reached"), _("container"), "etcd", _("WAL: term, index (commit)"), "revision"),
-        [_build_node_cells(node) for node in diagnosis.get("nodes") or ()],
-    )
-    findings = diagnosis.get("findings") or ()
-    if findings:
-        rows = [(f.get("severity"), f.get("node") or "", f.get("message"), f.get("advice") or "") for f in findings]
-        _add_table(body, ("", _("node"), _("finding"), _("what to do")), rows)
-
-
-def _build_node_cells(node: Mapping[str, Any]) -> tuple[str, ...]:
-    container, etcd, log = node.get("container") or {}, node.get("etcd") or {}, node.get("log") or {}
-    is_seen = bool(node.get("reachable")) and not node.get("error")
-    no_container = _("none") if is_seen else _("unknown")
-    return (
-        str(node.get("name")),
-        _("yes") if node.get("reachable") else _("no: {error}", error=node.get("error")),
-        f"{container.get('name')}: {container.get('state')}" if container else no_container,
-        _format_etcd_cell(etcd, container, is_seen=is_seen),
-        f"{log.get('term')}, {log.get('index')} ({log.get('commit')})" if log else str(node.get("log_error") or ""),
-        str(node.get("revision") if node.get("revision") is not None else ""),
-    )
-
-
-def _format_etcd_cell(etcd: Mapping[str, Any], container: Mapping[str, Any], *, is_seen: bool) -> str:
-    if etcd.get("version") and etcd.get("healthy"):
-        return _("{etcd}, healthy", etcd=etcd["version"])
-    if etcd.get("version"):
-        return _("{version}, no leader", version=etcd["version"])
-    if not is_seen:
-        return _("unknown")
-    return _("not responding") if container.get("state") == "running" else _("not running")
+    SubElement(body, "p").text = sessions.describe_verdict(session.diagnosis)
+    if survivor := sessions.build_survivor_rows(session):
+        _add_name_value_table(body, survivor)
+    _add_table(body, sessions.NODE_COLUMNS, sessions.build_node_rows(session.diagnosis))
+    if findings := sessions.build_finding_rows(session.diagnosis):
+        _add_table(body, sessions.FINDING_COLUMNS, findings)
 
 
 def _add_steps_table(body: Element, acts: Sequence[StepRecord]) -> None:

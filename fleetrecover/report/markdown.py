@@ -1,12 +1,12 @@
-"""Render a run as Markdown for a ticket: the summary, the steps, the checks and the backups."""
+"""Render a run as Markdown for a ticket: the summary, the diagnosis, the steps, the checks and the backups."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
 
-from fleetrecover.report import losses
-from fleetrecover.report.outcomes import format_check_status
+from fleetrecover.report import losses, sessions
+from fleetrecover.report.outcomes import format_check_counts, format_check_status
 from fleetrecover.report.summary import build_run_summary, list_remaining_backups
 from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.steps.labels import step_display_name
@@ -31,8 +31,7 @@ def escape_markdown(text: str) -> str:
 def _render_report_lines(story: Timeline) -> Iterator[str]:
     yield f"# Cluster {escape_markdown(story.cluster)}, run {escape_markdown(story.run)}"
     yield ""
-    for title, text in build_run_summary(story):
-        yield f"- **{title}**: {escape_markdown(text)}"
+    yield from _render_list(build_run_summary(story))
     for number, session in enumerate(story.sessions, 1):
         yield from _render_session(session, number, len(story.sessions))
     lying = list_remaining_backups(story)
@@ -43,21 +42,14 @@ def _render_report_lines(story: Timeline) -> Iterator[str]:
 
 def _render_session(session: Session, number: int, total: int) -> Iterator[str]:
     which = f" ({number} of {total})" if total > 1 else ""
-    yield from (
-        "",
-        f"## fleetrecover {escape_markdown(session.command)}{which}: {escape_markdown(session.outcome_text)}",
-        "",
-    )
-    yield f"begun {escape_markdown(session.begun)}" + (
-        f", ended {escape_markdown(session.ended)}" if session.ended else ""
-    )
-    if session.error:
-        yield from ("", f"**{escape_markdown(session.error)}**")
+    command = escape_markdown(sessions.format_session_command(session))
+    yield from ("", f"## {command}{which}: {escape_markdown(session.outcome_text)}", "")
+    yield from _render_list(sessions.build_session_rows(session))
+    if session.diagnosis:
+        yield from _render_diagnosis(session)
     if session.losses:
         yield from ("", f"### {escape_markdown(losses.format_losses_heading(session.losses))}", "")
-        yield from (
-            f"- **{title}**: {escape_markdown(text)}" for title, text in losses.loss_summary_rows(session.losses)
-        )
+        yield from _render_list(losses.loss_summary_rows(session.losses))
         if objects := losses.lost_object_rows(session.losses):
             yield from ("", *_render_table(losses.COLUMNS, objects))
     if session.acts:
@@ -70,13 +62,28 @@ def _render_session(session: Session, number: int, total: int) -> Iterator[str]:
             )
             for act in session.acts
         ]
-        yield ""
+        yield from ("", "### What was done", "")
         yield from _render_table(("node", "step", "seconds", "result"), rows)
-    checks = session.report.get("checks") or ()
-    if checks:
-        yield ""
-        rows_of = [(format_check_status(c), str(c.get("name")), str(c.get("detail"))) for c in checks]
-        yield from _render_table(("", "check", "result"), rows_of)
+    if session.checks:
+        counts = format_check_counts([format_check_status(check) for check in session.checks])
+        yield from ("", "### The final check", "", counts, "")
+        yield from _render_table(sessions.CHECK_COLUMNS, sessions.build_check_rows(session))
+
+
+def _render_diagnosis(session: Session) -> Iterator[str]:
+    diagnosis = session.diagnosis
+    yield from ("", "### State before the first change", "", escape_markdown(sessions.describe_verdict(diagnosis)))
+    if survivor := sessions.build_survivor_rows(session):
+        yield from ("", *_render_list(survivor))
+    yield from ("", *_render_table(sessions.NODE_COLUMNS, sessions.build_node_rows(diagnosis)))
+    if findings := sessions.build_finding_rows(diagnosis):
+        yield from ("", *_render_table(sessions.FINDING_COLUMNS, findings))
+
+
+def _render_list(rows: Sequence[tuple[str, str]]) -> Iterator[str]:
+    for title, text in rows:
+        if text:
+            yield f"- **{escape_markdown(title)}**: {escape_markdown(text)}"
 
 
 def _render_table(names: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fleetrecover.language import _, code_to_message
@@ -36,6 +36,17 @@ def format_member_shortfall(members: int, missing: int) -> str:
     (' (1 of 3 members)', '')
     """
     return _(" ({members} of {total} members)", members=members, total=members + missing) if missing else ""
+
+
+def format_check_counts(statuses: Sequence[str]) -> str:
+    """Return how many checks passed, in the same words for the screen and the reports.
+
+    >>> format_check_counts(["ok", "unknown", "failed"])
+    '1 of 3 checks passed, 1 unknown'
+    """
+    counts = _("{passed} of {total} checks passed", passed=statuses.count("ok"), total=len(statuses))
+    unknown = statuses.count("unknown")
+    return counts + _(", {count} unknown", count=unknown) if unknown else counts
 
 
 def format_check_status(check: Mapping[str, Any]) -> str:

@@ -27,7 +27,7 @@ def parse_event_time(text: str | None) -> datetime | None:
 
 def build_run_summary(story: Timeline) -> list[tuple[str, str]]:
     """Return (title, text) pairs, omitting those for which the journal has no data."""
-    first = next((each for each in story.sessions if each.diagnosis), None)
+    first = next((each for each in story.sessions if each.diagnosis and not each.restore), None)
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
     rows = [
         (_("outcome"), format_outcome(story.outcome) + story.member_shortfall_text),
@@ -99,7 +99,7 @@ def _describe_outage(story: Timeline) -> str:
 def _find_writable_time(session: Session) -> datetime | None:
     if session.command == "fab start" and session.diagnosis.get("verdict") == "quorum-lost":
         return _find_manual_start_time(session)
-    begun, after = parse_event_time(session.begun), session.report.get("seconds_to_writable")
+    begun, after = parse_event_time(session.begun), (session.report or session.restore).get("seconds_to_writable")
     return begun + timedelta(seconds=float(after)) if begun is not None and isinstance(after, int | float) else None
 
 

@@ -17,7 +17,7 @@ from typing import Any
 from fleetrecover import __version__
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
-from fleetrecover.records.journal import read_events
+from fleetrecover.records.journal import OPERATOR, read_events
 from fleetrecover.records.redact import Redactor, iter_strings, map_strings, without_object_names
 from fleetrecover.report import timeline
 from fleetrecover.report.html import render_html
@@ -37,6 +37,8 @@ _NAME_IN_TEXT = re.compile(
 def build_support_files(journal: Path | None, *, trace: Path | None = None) -> dict[str, str]:
     """Return the archive's redacted files by name. Raises InputError if the journal or the trace cannot be read."""
     events = without_object_names(read_events(journal)) if journal else []
+    for event in events:
+        event.pop(OPERATOR, None)
     traced = _read_trace(trace) if trace else []
     clusters = [journal.parent.name] if journal else []
     clusters += [str(event["cluster"]) for event in traced if "cluster" in event]

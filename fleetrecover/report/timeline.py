@@ -10,7 +10,7 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any
 
 from fleetrecover.language import _, format_text
-from fleetrecover.records.journal import count_actual_and_expected
+from fleetrecover.records.journal import OPERATOR, count_actual_and_expected
 from fleetrecover.report.outcomes import format_member_shortfall
 from fleetrecover.util.timestamps import format_utc_timestamp
 
@@ -65,6 +65,9 @@ class Session:
     report: Mapping[str, Any] = field(default_factory=dict)
     losses: Mapping[str, Any] = field(default_factory=dict)
     restore: Mapping[str, Any] = field(default_factory=dict)  # a restore's `begin` and `end` records, merged
+    _: KW_ONLY
+    operator: str = ""  # USER@HOST; older journals and support archives lack it
+    checks: tuple[Mapping[str, Any], ...] = ()
 
     @property
     def outcome_text(self) -> str:
@@ -127,6 +130,7 @@ def _parse_session(events: list[Mapping[str, Any]]) -> Session:
     first = events[0]
     begun: Mapping[str, Any] = first if first.get("event") == "begin" else {}
     end: Mapping[str, Any] = next((event for event in reversed(events) if event.get("event") == "end"), {})
+    report = end.get("report") or {}
     return Session(
         begun=_str_or_empty(first.get("at")),
         command=_str_or_empty(begun.get("command")),
@@ -138,9 +142,11 @@ def _parse_session(events: list[Mapping[str, Any]]) -> Session:
         error=end.get("error"),
         diagnosis=begun.get("diagnosis") or {},
         plan=begun.get("plan") or {},
-        report=end.get("report") or {},
+        report=report,
         losses=begun.get("losses") or {},
         restore={**begun, **end} if begun.get("snapshot") else {},
+        operator=_str_or_empty(begun.get(OPERATOR)),
+        checks=tuple(report.get("checks") or end.get("checks") or ()),
     )
 
 

@@ -238,7 +238,7 @@ def test_the_markdown_report_lists_each_step_and_escapes_markup() -> None:
         NASTY, NASTY, [*WHOLE[:-1], *step(20, "Join", "etcd2", 1.0, error=f"a|b\n# {NASTY}")]
     )
     text = markdown.render_markdown(nasty)
-    rows = [line for line in text.splitlines() if line.startswith("| etcd")]
+    rows = [line for line in text.partition("### What was done")[2].splitlines() if line.startswith("| etcd")]
     assert len(rows) == 5 + len(list_remaining_backups(nasty))
     assert f"| etcd1 | {step_display_name('AwaitQuorum')} | 10.0 | done |" in rows
     assert all(len(re.findall(r"(?<!\\)\|", row)) in (3, 5) for row in rows)

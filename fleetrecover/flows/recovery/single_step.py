@@ -152,6 +152,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         diagnosis, plan = seen.plan
         return {
             "survivor": plan.survivor,
+            "dead": sorted(self.options.dead),
             "diagnosis": diagnosis_document(seen.survey, diagnosis),
             "plan": plan_document(seen.survey, diagnosis, plan),
         }

@@ -30,7 +30,7 @@ from fleetrecover.language import _
 from fleetrecover.planning.data_loss import assess_restore_loss, refuse_grown_loss
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import RestorePlan
-from fleetrecover.records.documents import stages_document
+from fleetrecover.records.documents import checks_document, diagnosis_document, stages_document
 from fleetrecover.util.signals import scratch_directory
 from fleetrecover.util.text import join_host_messages
 
@@ -95,6 +95,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             "bump": plan.bump,
             "remedy": RESTORE,
             "dead": sorted(plan.left_out.keys() - plan.hosts_unable_to_join),
+            "diagnosis": self.planner.diagnosis and diagnosis_document(seen.survey, self.planner.diagnosis),
             "sha256": plan.chosen.sha256,
             "revision": plan.chosen.revision,
             "fingerprint": r.fingerprint_restore_plan(seen.survey, plan),
@@ -113,6 +114,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             "seconds_to_whole": result.seconds_to_whole,
             "revision_after": result.etcd_verification.revision,
             "hash_equal": result.etcd_verification.hash_equal,
+            "checks": checks_document(result.verification),
         }
 
     def raise_unless_succeeded(self, result: RestoreReport) -> RestoreReport:

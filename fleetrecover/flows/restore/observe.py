@@ -29,6 +29,7 @@ from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, read_restore_progress
 from fleetrecover.diagnosis.advice import pull_image_advice, refuse_missing_permissions
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.damage import can_compare_contents
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
@@ -137,6 +138,7 @@ class RestorePlanner:
     directory: Path
     file: Obtained | None = None
     chosen: ChosenSnapshot | None = None
+    diagnosis: Diagnosis | None = None  # of the latest survey
     tools_by_image_id: dict[str, RestoreTool] = field(default_factory=dict)
     finder: DefinitionFinder | None = None
     places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
@@ -193,7 +195,7 @@ class RestorePlanner:
             await_tools()  # a refusal leaves no temporary container behind
             raise
         await_tools()
-        diagnosis = diagnose(survey, RecoverOptions(dead))
+        diagnosis = self.diagnosis = diagnose(survey, RecoverOptions(dead))
         inputs = RestoreInputs(
             chosen=chosen,
             dead=dead,
