@@ -173,7 +173,8 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     shown = capsys.readouterr()
     assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (back up the data, on n1)\n"
     assert "fab fence, of run r1: quorum-lost" in shown.err
-    assert ("stop and fence etcd" in shown.err) is not was_confirmed
+    assert "n1: stop and fence etcd" not in shown.err, "a step is printed only when it ends"
+    assert ("Data loss:" in shown.err) is not was_confirmed
     assert "isolation" not in shown.err
     assert not re.search(r"\b(OpenRun|KeepData|AddMember)\b", shown.out + shown.err)
 

@@ -72,6 +72,7 @@ class Checked:
     findings: tuple[Finding, ...]
     unseen: tuple[str, ...] = ()
     blind: bool = False
+    is_slow: bool = False  # it stops no recovery, but the screen must not call it ok
 
     @property
     def has_problems(self) -> bool:
@@ -128,7 +129,8 @@ def run_all_checks(observed: Observed, without: Without | None = None) -> CheckR
         blind = len(unseen) == len(nodes)
         if check is disks.CHECK:  # a recovery does not depend on the metrics, so their absence fails nothing
             unseen = tuple(node.name for node in nodes if node.name not in observed.flush_times)
-        checked.append(Checked(check, sort_by_severity(check.find(observed)), unseen, blind))
+        is_slow = check is disks.CHECK and disks.has_slow_flushes(observed)
+        checked.append(Checked(check, sort_by_severity(check.find(observed)), unseen, blind, is_slow))
     return CheckReport(observed, tuple(checked), without)
 
 

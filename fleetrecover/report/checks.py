@@ -62,7 +62,7 @@ def _print_check_result(out: Console, result: Checked) -> None:
     print_wrapped(
         out,
         format_text("{}{}", result.check.title, unseen),
-        first=pad_text(MARKS[result.status], 4) + " ",
+        first=pad_text(_("slow") if result.is_slow and result.status == "ok" else MARKS[result.status], 4) + " ",
         then=" " * 5,
         style="bold" if result.has_problems else "",
     )

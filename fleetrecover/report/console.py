@@ -253,15 +253,6 @@ def print_stage_title(out: Console, stage: Stage) -> None:
     print_wrapped(out, stage.title + (_(" (at the same time)") if len(stage.lanes) > 1 else ""), style="bold")
 
 
-def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -> None:
-    """Print some steps of a plan, each with its description."""
-    out.print(format_text("\n[bold]{}[/]", translate_and_escape(title)))
-    for step in steps:
-        print_wrapped(
-            out, format_text("{}: {}", step.node, headline_and_explanation(step, fleet)[0]), first="   ", then=" " * 7
-        )
-
-
 def print_stages(
     out: Console, stages: Sequence[Stage], *, steps: bool = True, commands_of: Fleet | None = None
 ) -> None:

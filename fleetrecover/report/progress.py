@@ -54,6 +54,10 @@ class StageProgress:
         self._stage = stage
         self._line = _find_reporting_stage(stage.name, plan)
         self._place = find_stage_position(stage.name, plan)
+        # The stages that share the number of an undo's raise are counted within it.
+        self._part: int = 0
+        if self._place is not None and stage.name not in plan:
+            self._part = earlier._part + 1 if earlier is not None else 1
         self._pending = {id(step) for step in stage.steps}
         self._hosts = {step.node for step in stage.steps}
         self._failed: set[str] = set()
@@ -92,8 +96,9 @@ class StageProgress:
 
     def format_line(self) -> str:
         """Return the stage's line in the reader's language: its number and title, the hosts that succeeded, the time."""
-        place = "[{}/{}] ".format(*self._place) if self._place else ""
+        part = f".{self._part}" if self._part else ""
+        place = f"[{self._place[0]}{part}/{self._place[1]}] " if self._place else ""
         title = escape_control_chars(translate(self._title))
         done = f"{len(self._hosts - self._failed)}/{len(self._hosts)}"
         seconds = time.monotonic() - self._started
-        return f"{place}{title}{' ' * max(1, TITLE - cell_len(title))}{done} {seconds:6.1f} s"
+        return f"{place}{title}{' ' * max(1, TITLE - len(part) - cell_len(title))}{done} {seconds:6.1f} s"

@@ -18,6 +18,7 @@ from fleetrecover.model import Host
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.survivor.accounting import find_unaccounted_voters
 from tests.cluster.builders import with_member_name
+from tests.diagnosis.builders import healthy_survey
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey
 
@@ -59,7 +60,7 @@ def test_the_refusal_says_how_far_a_responding_dead_host_is_ahead(mine: list[tup
         refuse_dead_hosts_that_respond(seen, RecoverOptions(frozenset({"etcd1"})))
     assert told in refused.value.message
     assert refused.value.hint is not None and refused.value.hint.startswith("leave --dead etcd1 out")
-    assert "stopped like the others, and its WAL counts" in refused.value.hint
+    assert refused.value.hint.endswith("out: etcd1's WAL then counts as evidence")
 
 
 def test_the_refusal_says_if_the_dead_host_has_the_only_wal_or_is_healthy() -> None:
@@ -281,3 +282,9 @@ def test_an_empty_dead_argument_does_not_match_a_member_without_a_name() -> None
     seen = survey(node(1, with_member_name(log(1, [(2, 20)], voters=(1, 9)), "", 9)))
     with pytest.raises(InputError, match="--dead : there is no such host"):
         diagnose(seen, RecoverOptions(frozenset({""})))
+
+
+def test_the_refusal_promises_no_stop_of_a_healthy_member() -> None:
+    with pytest.raises(Refused) as refused:
+        refuse_dead_hosts_that_respond(healthy_survey(), RecoverOptions(frozenset({"n3"})))
+    assert refused.value.hint == "leave --dead n3 out: n3 is a healthy member"

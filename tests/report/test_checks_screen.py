@@ -79,3 +79,16 @@ def test_a_check_that_skipped_a_host_is_unknown(whole_list: bool) -> None:
     assert not [line for line in screen.lines if line.startswith("ok ")]
     assert "clocks" in screen.text.partition("unknown ")[2]
     assert {each["name"]: each["status"] for each in check_document(report)["checks"]}["clock"] == "unknown"
+
+
+@pytest.mark.parametrize("height", [24, 99])
+@pytest.mark.parametrize(("mean", "mark"), [(0.009, "ok"), (0.077, "slow"), (0.3, "slow")])
+def test_a_disk_that_is_slower_than_etcd_needs_is_not_ok_and_fails_no_check(mean, mark, height) -> None:
+    seen = healthy_survey()
+    report = run_all_checks(observed(seen, flush_times={node.name: FlushTimes(100, mean, None) for node in seen.nodes}))
+    screen = Screen(80)
+    screen.out.height = height
+    print_check_report(screen.out, report)
+    assert f"{mark:4} speed of the disks" in screen.lines
+    assert ("etcd needs under 10 ms" in " ".join(screen.text.split())) is (mark == "slow")
+    assert report.exit_code == 0

@@ -42,7 +42,7 @@ def test_dead_hosts_take_one_line_and_fail_no_check_on_the_screen(terminal):
     text = shown(report, terminal=terminal)
     assert text.startswith("Recovered: 1 of 3 members healthy")
     assert "Verify: 7 of 11 checks passed, 4 unknown. Declared dead: n2, n3\n" in text
-    assert not re.search("unknown|unreachable|hashes match|clean", text)
+    assert not re.search("(?<!4 )unknown|unreachable|hashes match|clean", text)
     assert text.index("Report:") < text.index("Next:") < text.index("1. start") < text.index("Keep their disks")
     assert re.findall(r"(?m)^  (\d\. start [^,]*)", text) == ["1. start only n2", "2. start n3"]
     assert "\nNext: Do not start n2, n3 together: they can form a second cluster.\n" in text

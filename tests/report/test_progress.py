@@ -95,3 +95,12 @@ def test_the_line_of_a_removal_leaves_its_reason_to_the_plan():
     )
     progress = StageProgress(build_stage("remove-n3", f"Remove n3: {why}", [[removal]]), ("remove-n3",))
     assert re.match(r"\[1/1\] Remove n3 +1/1", progress.format_line())
+
+
+def test_the_lines_of_an_undos_recovery_are_counted_within_the_raise():
+    undo, progress, lines = ("stop", RAISE, "neighbours"), None, []
+    for name in ("stop", "fence", "keep", "quorum", "neighbours"):
+        progress = StageProgress(build_stage(name, "Title", [[step("n1")]]), undo, progress)
+        lines.append(progress.format_line())
+    assert [line.split()[0] for line in lines] == ["[1/3]", "[2.1/3]", "[2.2/3]", "[2.3/3]", "[3/3]"]
+    assert len({line.index(" 1/1") for line in lines}) == 1

@@ -476,7 +476,8 @@ def step(
         was_plan_confirmed_earlier,
     )
     from fleetrecover.report.confirmation import print_summary
-    from fleetrecover.report.console import print_stages, print_steps
+    from fleetrecover.report.console import print_stages
+    from fleetrecover.report.tables import print_wrapped
     from fleetrecover.steps import AddMember, Stage
 
     result_text = _("the run is finished")
@@ -500,8 +501,8 @@ def step(
         )
         if settings.verbose:
             print_stages(settings.err, [Stage(task, title, (chosen,))], steps=False, commands_of=survey.fleet)
-        else:  # each step is printed as it ends, so only a question needs the list
-            print_steps(settings.err, title, () if was_plan_confirmed_earlier(plan) else chosen, survey.fleet)
+        else:  # each step is printed as it ends
+            print_wrapped(settings.err, title, style="bold")
         adds_voter = any(isinstance(each, AddMember) and not each.learner for each in chosen)
         if adds_voter and len(survey.healthy_nodes) == 1:
             print_message(_("The cluster takes no writes from now until `fab join` has started the new voter."))

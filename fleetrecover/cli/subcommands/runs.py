@@ -23,6 +23,8 @@ from fleetrecover.errors import Degraded, FleetRecoverError, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 
 if TYPE_CHECKING:
+    from rich.console import Console
+
     from fleetrecover.facts import Survey
     from fleetrecover.flows.undo.flow import UndoReport
 
@@ -79,7 +81,7 @@ def _print_undo_result(done: UndoReport) -> None:
     from fleetrecover.endings.run_advice import restart_clients_advice
     from fleetrecover.endings.triage import Ending
     from fleetrecover.report.advice import DIAGNOSE_ADVICE
-    from fleetrecover.report.console import print_kubernetes_health
+    from fleetrecover.report.console import print_kubernetes_health, print_verification
     from fleetrecover.report.ending import print_ending
 
     steps = [done.kubernetes.advice]
@@ -89,9 +91,13 @@ def _print_undo_result(done: UndoReport) -> None:
         steps.append(restart_clients_advice())
     result, *facts = _describe_undo_result(done)
     ending = Ending(cause=result, facts=tuple(facts), steps=tuple(filter(None, steps)))
-    print_ending(
-        settings.out, ending, style="bold", details=lambda to, __: print_kubernetes_health(to, done.kubernetes)
-    )
+
+    def print_details(to: Console, __: object) -> None:
+        if done.verification is not None:
+            print_verification(to, done.verification, verbose=settings.verbose)
+        print_kubernetes_health(to, done.kubernetes)
+
+    print_ending(settings.out, ending, style="bold", details=print_details)
 
 
 def _describe_undo_result(done: UndoReport) -> list[str]:

@@ -692,9 +692,11 @@ def _responding_dead_host_advice(survey: Survey, node: NodeFacts) -> str:
         return _(
             "{advice}; or power {node} off to exclude it", advice=runtime_down_advice(survey, node), node=node.name
         )
+    if node.is_healthy:
+        return _("{node} is a healthy member", node=node.name)
     if node.log is None:
         return _("{node} will be stopped and added as a new member, with or without its data", node=node.name)
-    return _("{node}'s etcd will be stopped like the others, and its WAL counts as evidence", node=node.name)
+    return _("{node}'s WAL then counts as evidence", node=node.name)
 
 
 ADDRESS_GONE = FindingType(

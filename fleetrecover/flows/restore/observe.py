@@ -125,6 +125,21 @@ class RestoreOptions:
     dry_run: bool = False  # the files for RKE's restore are not written
     suggested_as: Rerun | None = None  # the command, if `recover` has gone on to it
 
+    def build_replacing_command(self) -> Rerun:
+        """Return this restore with --replace-living. It has no --yes, so that its plan is read."""
+        at = self.at and (self.at.time.isoformat() if self.at.time else self.at.revision)
+        values = {
+            "--local": self.local,
+            "--like": self.like,
+            "--image": self.image,
+            "--at": at,
+            "--bump-revision": self.bump,
+        }
+        flags = {"--other-cluster": self.other_cluster, "--accept-missing-keys": self.accept_missing_keys}
+        words = [word for option, value in values.items() if value for word in (option, str(value))]
+        words += [option for option, is_given in flags.items() if is_given]
+        return Rerun(("snapshot", "restore", self.snapshot, *words, "--replace-living"), tuple(sorted(self.dead)))
+
 
 @dataclass
 class RestorePlanner:
@@ -211,6 +226,7 @@ class RestorePlanner:
                 survey.fleet.cluster, open_restore.run if open_restore else run
             ),
             like_file=str(self.options.like) if self.options.like else None,
+            replacing_command=self.options.build_replacing_command(),
         )
         require_old_cluster_down(survey, inputs)
         return replace(inputs, definitions=self.build_definitions_if_no_etcd(survey, diagnosis.members, dead))

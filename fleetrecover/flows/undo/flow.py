@@ -23,6 +23,7 @@ from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.suggestions import Rerun
+from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.endings.run_advice import FinalState, reconnect_advice, restart_clients_advice
 from fleetrecover.errors import (
     CheckFailed,
@@ -66,7 +67,7 @@ from fleetrecover.planning.undo.revision import (
     with_raise_recorded,
 )
 from fleetrecover.planning.undo.safety import build_lower_revision_refusal
-from fleetrecover.records.documents import stages_document
+from fleetrecover.records.documents import checks_document, stages_document
 from fleetrecover.records.journal import find_original_run, list_continuation_runs
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import probe_hosts
@@ -109,6 +110,7 @@ class UndoReport:
     is_available: bool | None = None  # at the end of an undo; None if that was not checked
     lowered_revision: bool = False  # clients that watch have to be restarted
     kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
+    verification: Verification | None = None  # by the recovery that has raised the revision
 
 
 def build_dry_run_report(plan: u.UndoPlan | CleanPlan) -> UndoReport:
@@ -161,12 +163,13 @@ def _list_later_runs(survey: Survey, run: str) -> list[str]:
     return sorted((each for each in later if _is_run_in_effect(survey, each)), reverse=True)
 
 
-@dataclass(frozen=True)
+@dataclass
 class _Undo(Flow[u.UndoPlan, UndoReport]):
     env: UndoEnvironment
     run_name: str
     accepted: AcceptedLoss
     keep_revision: bool
+    verification: Verification | None = None
     command = "undo"
     stopped = "undo-stopped"
 
@@ -236,6 +239,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             report,
             notes=(*report.notes, *notes),
             lowered_revision=lowers_revision,
+            verification=self.verification,
             nodes=seen.plan.nodes,
             changed_members=seen.plan.changes_members,
             written_since=seen.plan.written_since,
@@ -253,7 +257,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             return join_host_messages({name: error.message for name, error in failed.items()})
         recovery = RecoverEnvironment(env.fleet, env.transport, env.events, _refuse_prompt, env.sleep, env.clock)
         try:
-            raise_revision_for_undo(recovery, plan.run, handle, outcomes)
+            self.verification = raise_revision_for_undo(recovery, plan.run, handle, outcomes)
         except (Refused, Undetermined, InputError, StoppedPartWay, CheckFailed) as error:
             survey = take_survey(env.fleet, env.transport)
             raising = find_raising_run(survey, plan.run)
@@ -308,7 +312,8 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         return survey, plan
 
     def build_end_record(self, result: UndoReport) -> Mapping[str, Any]:
-        return {"outcome": result.outcome, "written_since": result.written_since}
+        checks = checks_document(result.verification) if result.verification is not None else []
+        return {"outcome": result.outcome, "written_since": result.written_since, "checks": checks}
 
     def survey_after_stop(self, env: Environment) -> FinalState:
         survey = take_survey(env.fleet, env.transport)

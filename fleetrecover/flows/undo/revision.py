@@ -7,6 +7,7 @@ from dataclasses import replace
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import Run
 from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.endings.run_advice import failed_checks_detail_and_advice
 from fleetrecover.errors import CheckFailed, Refused, StoppedPartWay
 from fleetrecover.facts import RESEED
@@ -19,8 +20,10 @@ from fleetrecover.records.results import StepResult
 from fleetrecover.util.text import join_host_messages
 
 
-def raise_revision_for_undo(env: RecoverEnvironment, run: str, handle: RunHandle, outcomes: list[StepResult]) -> None:
-    """Start or resume the recovery for the undo of `run`, and add its steps to `outcomes`.
+def raise_revision_for_undo(
+    env: RecoverEnvironment, run: str, handle: RunHandle, outcomes: list[StepResult]
+) -> Verification | None:
+    """Start or resume the recovery for the undo of `run`, add its steps to `outcomes`, and return its checks.
 
     Raises Refused, Undetermined or InputError if it cannot be planned, and StoppedPartWay or CheckFailed if it fails.
     """
@@ -40,6 +43,7 @@ def raise_revision_for_undo(env: RecoverEnvironment, run: str, handle: RunHandle
         raise CheckFailed(details, hint=hint)
     if report.outcome != "recovered":
         raise StoppedPartWay(join_host_messages(report.left_out)).record_failures(report.failures)
+    return report.verification
 
 
 def _require_lossless_reseed(diagnosis: Diagnosis, plan: Plan | None) -> Plan:

@@ -11,6 +11,7 @@ from fleetrecover.cluster.runs import ActiveRun, run_by_id
 from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoreState, RestoreTool
+from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import RESTORE, Definition, LiveMember, NodeFacts, Survey
@@ -89,6 +90,8 @@ class RestoreInputs:
     _: KW_ONLY
     like_file: str | None = None
     """The path that was given as --like."""
+    replacing_command: Rerun | None = None
+    """The operator's command with --replace-living."""
     without_tool: Mapping[str, str] = field(default_factory=dict)
     """Why the snapshot cannot be restored with a host's image, by host."""
     withdrawn_note: Mapping[str, Any] = field(default_factory=dict)

@@ -12,6 +12,7 @@ from fleetrecover.diagnosis.rules.members import access_denied_finding, leader_w
 from fleetrecover.diagnosis.rules.reachability import unaccounted_voters_finding, unresponsive_finding
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.rules.versions import MANUAL_RECOVERY, SUPPORTED
+from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, join_text, ngettext, pluralize
@@ -40,15 +41,17 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
         raise Undetermined(_("{message}; nothing was changed", message=found.message), hint=found.advice)
     if inputs.replace_living:
         return
+    restore = inputs.replacing_command or Rerun(("snapshot", "restore", inputs.chosen.name, "--replace-living"))
+
+    def advise(first: str) -> str:
+        return _("{advice}; to restore the snapshot anyway: `{restore}`", advice=first, restore=restore)
+
     living = [node.name for node in survey.healthy_nodes]
     better = find_nodes_ahead_of_cluster(survey)
     if better:
         raise Refused(
             _("{message}; nothing was changed", message=ahead_of_cluster_finding(survey, better).message),
-            hint=_(
-                "`fleetrecover diagnose` shows how to recover from that data; to restore the snapshot anyway: "
-                "--replace-living"
-            ),
+            hint=advise(_("`{diagnose}` shows how to recover from that data", diagnose=Rerun(("diagnose",)))),
         )
     if living:
         raise Refused(
@@ -57,14 +60,11 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
                 "snapshot; nothing was changed",
                 hosts=", ".join(living),
             ),
-            hint=_("to restore anyway: --replace-living"),
+            hint=_("to restore the snapshot anyway: `{restore}`", restore=restore),
         )
     absent = next(absent_disk_findings(survey), None)
     if absent is not None:
-        raise Refused.with_nothing_changed(
-            absent.message,
-            hint=_("{advice}; to restore the snapshot anyway: --replace-living", advice=absent.advice),
-        )
+        raise Refused.with_nothing_changed(absent.message, hint=advise(absent.advice))
     unresponsive = find_unqueried_quorum(survey, inputs.members)
     may_serve = (
         unresponsive_finding(survey, unresponsive)
@@ -73,10 +73,7 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
     )
     if may_serve is not None:
         may_serve = access_denied_finding(survey) or may_serve
-        raise Undetermined(
-            _("{message}; nothing was changed", message=may_serve.message),
-            hint=_("{advice}; to restore the snapshot anyway: --replace-living", advice=may_serve.advice),
-        )
+        raise Undetermined.with_nothing_changed(may_serve.message, hint=advise(may_serve.advice))
 
 
 def require_compatible_snapshot(survey: Survey, inputs: RestoreInputs) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from contextlib import nullcontext
 from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -14,16 +16,19 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.suggestions import suggested_commands
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member, compute_member_id
 from fleetrecover.facts import RESTORE, EtcdStatus, Problem, RunDir
+from fleetrecover.flows.restore.observe import RestoreOptions
 from fleetrecover.planning.recovery import election
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import RestorePlan, is_from_other_cluster
 from fleetrecover.runtime.containers import Containers
+from fleetrecover.util.moments import Moment, parse_revision_or_time
 from tests.fakes import surveys
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, Unit
@@ -171,7 +176,8 @@ def test_running_members_that_cannot_be_queried_block_a_restore() -> None:
     nodes = [surveys.node(n, log(n, [(2, 20)]), status_problem=mute) for n in (1, 2, 3)]
     with pytest.raises(Undetermined, match=r"could not be queried: .*; nothing was changed") as told:
         plan_restore(surveys.survey(*nodes))
-    assert (told.value.hint or "").endswith("to restore the snapshot anyway: --replace-living")
+    assert (told.value.hint or "").endswith(" --replace-living`")
+    assert suggested_commands(told.value.hint)[-1].is_restore
 
 
 def test_a_restore_is_refused_while_a_disk_has_writes_that_the_live_cluster_lacks() -> None:
@@ -617,3 +623,14 @@ def test_a_resumed_restore_counts_its_copies_as_free_space_but_not_a_backup(orig
     )
     with nullcontext() if fits else pytest.raises(Refused, match="MB are free"):
         plan_restore(replace(survey, nodes=nodes), states=dict.fromkeys(("n1", "n2"), restore_state("snapshot.db")))
+
+
+def test_the_command_that_replaces_a_serving_cluster_keeps_the_operators_options() -> None:
+    """Without `--at` it would restore other data."""
+    at = Moment(time=datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC))
+    options = RestoreOptions("old one", frozenset({"n4"}), local=Path("/backups"), other_cluster=True, at=at)
+    assert str(options.build_replacing_command()) == (
+        "fleetrecover snapshot restore 'old one' --local /backups --at 2026-01-02T03:04:05+00:00 --other-cluster "
+        "--replace-living --dead n4"
+    )
+    assert parse_revision_or_time("2026-01-02T03:04:05+00:00", "--at", datetime.now(UTC)) == at
