@@ -50,7 +50,7 @@ from fleetrecover.report.terminal import translate_and_escape
 from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.report.waits import Waits
 from fleetrecover.runtime import runtime_of
-from fleetrecover.steps import Stage, Step
+from fleetrecover.steps import Fence, OpenRun, Stage, Step
 from fleetrecover.steps.labels import format_time_limit, headline_and_explanation, step_display_name, step_time_limit
 from fleetrecover.util.run_names import short_run_id
 
@@ -482,7 +482,9 @@ class ConsoleEvents:
                 "red",
             )
         elif not counted_in_stage:
-            detail = format_text(": {}", outcome.detail) if outcome.detail else ""
+            # These two details only repeat the run's id, and each would take a second line.
+            has_detail = outcome.detail and (self.verbose or not isinstance(step, OpenRun | Fence))
+            detail = format_text(": {}", outcome.detail) if has_detail else ""
             self._print_marked_line(
                 "✓", format_text("{}: {} ({:.1f} s){}", step.node, name, outcome.seconds, detail), "green"
             )

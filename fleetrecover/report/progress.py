@@ -29,7 +29,9 @@ _RAISE = "raise"
 def _find_reporting_stage(name: str, plan: Sequence[str]) -> str:
     """Return the stage on whose line a stage is reported."""
     later = _SHARED_LINES.get(name, name)
-    return later if name in plan and later in plan[plan.index(name) :] else name
+    if name not in plan:  # an undo's raise is a reseed, which has the later stage
+        return later if _RAISE in plan else name
+    return later if later in plan[plan.index(name) :] else name
 
 
 def find_stage_position(name: str, plan: Sequence[str]) -> tuple[int, int] | None:
@@ -57,7 +59,7 @@ class StageProgress:
         # The stages that share the number of an undo's raise are counted within it.
         self._part: int = 0
         if self._place is not None and stage.name not in plan:
-            self._part = earlier._part + 1 if earlier is not None else 1
+            self._part = max(1, earlier._part + int(earlier.has_line)) if earlier is not None else 1
         self._pending = {id(step) for step in stage.steps}
         self._hosts = {step.node for step in stage.steps}
         self._failed: set[str] = set()

@@ -3,9 +3,14 @@
 import io
 import re
 
+import pytest
+
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.model import Fleet, Host
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo.revision import RAISE
 from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
@@ -13,6 +18,7 @@ from fleetrecover.report.progress import StageProgress, find_stage_position
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import Waits
 from fleetrecover.steps import AwaitQuorum, RemoveMember, build_stage
+from tests.fakes.nodes import FakeFleet
 
 HOSTS = ("n1", "n2", "n3")
 
@@ -99,8 +105,21 @@ def test_the_line_of_a_removal_leaves_its_reason_to_the_plan():
 
 def test_the_lines_of_an_undos_recovery_are_counted_within_the_raise():
     undo, progress, lines = ("stop", RAISE, "neighbours"), None, []
-    for name in ("stop", "fence", "keep", "quorum", "neighbours"):
+    for name in ("stop", "fence", "bump", "seed", "quorum", "neighbours"):
         progress = StageProgress(build_stage(name, "Title", [[step("n1")]]), undo, progress)
-        lines.append(progress.format_line())
+        lines += [progress.format_line()] if progress.has_line else []
     assert [line.split()[0] for line in lines] == ["[1/3]", "[2.1/3]", "[2.2/3]", "[2.3/3]", "[3/3]"]
     assert len({line.index(" 1/1") for line in lines}) == 1
+
+
+@pytest.mark.parametrize("verbose", [False, True])
+def test_the_steps_of_fab_fence_take_one_line_each_unless_verbose(verbose):
+    survey = FakeFleet.broken(3, wiped=2).survey()
+    plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
+    steps = [each for each in plan.steps if each.code in ("OpenRun", "Fence")]
+    out = io.StringIO()
+    events = ConsoleEvents(SafeConsole(file=out, width=80), survey.fleet, verbose=verbose)
+    for each in steps:
+        events.step_ends(each, StepResult(each.code, each.node, 0.1, "etcd.fleetrecover-r20260101T000000Z-0001"))
+    assert len(steps) == 6
+    assert out.getvalue().count("r20260101T000000Z") == (6 if verbose else 0)
