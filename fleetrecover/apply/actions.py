@@ -11,6 +11,7 @@ from typing import Any
 from fleetrecover import bounds, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.commands import actions, probes
+from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.diagnosis.advice import pull_image_advice
 from fleetrecover.errors import CommandFailed, InputError
 from fleetrecover.inventory.rke_state import extract_etcd_certificates
@@ -34,20 +35,35 @@ def ensure_image(driver: Driver, step: s.EnsureImage) -> str:
     there = driver.run_probe(step.source, other.has_image(step.image))
     wanted = step.image if there and (not step.image_id or there == step.image_id) else step.image_id
     if not wanted or not driver.run_probe(step.source, other.has_image(wanted)):
-        fetch = pull_image_advice(driver.survey, driver.survey.node(step.node), step.image)
-        raise CommandFailed(
-            step.node,
-            _("the image {image} is missing here and on {source}", image=step.image, source=step.source),
-            exit_code=1,
-            hint=_("{fetch}, then run the same command again", fetch=fetch),
-        )
+        reason = _("the image {image} is missing here and on {source}", image=step.image, source=step.source)
+        raise _missing_image_error(driver, step, reason)
     driver.events.note(
         _("{node}: copying the image {image} from {source}", node=step.node, image=step.image, source=step.source)
     )
     what = _("{image} from {source} to {node}", image=step.image, source=step.source, node=step.node)
     load = here.load_image(step.image, step.image_id)
-    moved = driver.pipe_between_hosts(step, step.source, other.save_image(wanted), load, what)
+    try:
+        moved = driver.pipe_between_hosts(step, step.source, other.save_image(wanted), load, what)
+    except CommandFailed as error:
+        if error.exit_code == LOST_HOLD:
+            raise
+        # A source can run an image that it cannot export, as where containerd discards the layers. It must still serve.
+        # A source that is lost raises another error. test_a_host_is_left_out_if_its_image_cannot_be_copied
+        reason = _(
+            "the image {image} could not be copied from {source} ({reason})",
+            image=step.image,
+            source=step.source,
+            reason=error.reason,
+        )
+        raise _missing_image_error(driver, step, reason) from error
     return _("{image} from {source}, {moved:,.0f} MB", image=step.image, source=step.source, moved=moved / 1e6)
+
+
+def _missing_image_error(driver: Driver, step: s.EnsureImage, reason: str) -> CommandFailed:
+    """Return the failure of the host that lacks the image, with the command that fetches it there."""
+    fetch = pull_image_advice(driver.survey, driver.survey.node(step.node), step.image)
+    hint = _("{fetch}, then run the same command again", fetch=fetch)
+    return CommandFailed(step.node, reason, exit_code=1, hint=hint)
 
 
 def require_etcd_files(driver: Driver, step: s.CheckFiles) -> str:

@@ -9,6 +9,9 @@ temporary ones are run by Podman, which shares CRI-O's images, because CRI canno
 With Docker (dockershim or cri-dockerd), `docker` does both. It only reads the kubelet's containers: the kubelet finds them by
 their names, and restarts them itself. Each script detects the runtime on its node.
 
+containerd stores an image that CRI has pulled under its full name, and `ctr` takes a name literally. So every name that
+goes to `ctr` is normalized. The other runtimes resolve a manifest's name themselves.
+
 The kubelet normally stops a pod whose manifest is removed. It does not if it has not reached the apiserver since it
 started, as after quorum loss: it keeps the pod and restarts it when killed. So if the pod does not stop soon, the
 script stops the kubelet (which stops no container), stops etcd gracefully, and starts the kubelet again. On Docker it
@@ -52,6 +55,7 @@ from fleetrecover.commands.shell import (
     printf,
     quote,
 )
+from fleetrecover.docker.spec import normalize_image_reference
 from fleetrecover.etcd.symptoms import REMOVED
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL
 from fleetrecover.language import _
@@ -225,13 +229,14 @@ fi
 
 def read_image_digest(reference: str) -> Probe[str | None]:
     """Read an image's digest (with CRI-O or Docker, its id), or None if it is missing."""
+    ctr_filter = quote(f"name=={normalize_image_reference(reference)}")
     script = f"""{DETECT}
 if [ "$engine" = {DOCKER} ]; then
   docker inspect --type image --format '{{{{.Id}}}}' {quote(reference)} 2>/dev/null || docker version >/dev/null
 elif [ "$engine" = {CRIO} ]; then
   {CRICTL} images --quiet {quote(reference)}
 else
-  ctr --namespace k8s.io images ls {quote(f"name=={reference}")} | sed -n '2s/.* \\(sha256:[0-9a-f]*\\) .*/\\1/p'
+  ctr --namespace k8s.io images ls {ctr_filter} | sed -n '2s/.* \\(sha256:[0-9a-f]*\\) .*/\\1/p'
 fi
 """
     asked = Command("has-image", script, timeout=limits.ENGINE, shown=f"crictl images {quote(reference)}")
@@ -423,7 +428,7 @@ def run_temporary_container(
         [
             # CRI-O deletes all images after a power failure.
             f'if [ "$engine" = {DOCKER} ]; then puller=docker; else puller=crictl; fi',
-            f"has_image {quote(image)} || {{ echo {absent} >&2; exit 1; }}",
+            f"has_image {join([image, normalize_image_reference(image)])} || {{ echo {absent} >&2; exit 1; }}",
             'mkdir -p "$fenced_dir"',
             f'log="$fenced_dir"/{quote(name + ".log")}',
             ': >"$log"',
@@ -457,12 +462,13 @@ def run_image_program_once(image: str, words: Sequence[str], mount: tuple[str, s
     volume = ["-v", ":".join(mount)] if mount else []
     bind = ["--mount", f"type=bind,src={mount[0]},dst={mount[1]},options=rbind:rw"] if mount else []
     options = ["--rm", "--network=none", "--security-opt=label=disable", "--user=0:0", "-e", "ETCDCTL_API=3", *volume]
+    ctr_arguments = join([*bind, normalize_image_reference(image)])
     arguments = f"--name {name} {join([*options, '--entrypoint', words[0], image, *words[1:]])}"
     return (
         f'if {DETECT}; [ "$engine" = {CRIO} ]; then podman run --replace --pull=never {arguments}; '
         f'elif [ "$engine" = {DOCKER} ]; then docker rm --force {name} >/dev/null 2>&1 || true; docker run {arguments}; '
         f"else {{ {ctr} tasks delete --force {name}; {ctr} containers delete {name}; }} >/dev/null 2>&1 || true; "
-        f"{ctr} run --rm --env ETCDCTL_API=3 {join([*bind, image])} {name} {join(words)} </dev/null; fi"
+        f"{ctr} run --rm --env ETCDCTL_API=3 {ctr_arguments} {name} {join(words)} </dev/null; fi"
     )
 
 
@@ -610,17 +616,27 @@ def transfer_to_kubelet(name: str) -> Action:
     )
 
 
+def _ctr_archive_command(verb: str) -> str:
+    """Return `ctr images export` or `import`, with `--local` where `ctr` has that flag. 1.6 rejects it.
+
+    Without it, version 2 streams the archive through its transfer service, and an export exits with 0 before it has
+    written the end. test_an_image_is_copied_whole_from_containerd_2
+    """
+    local = f"$(ctr images {verb} --help | sed -n 's/^ *--local .*/--local/p')"
+    return f"ctr --namespace k8s.io images {verb} {local}"
+
+
 def save_image(reference: str) -> Command:
     """Write an image to standard output."""
-    image = quote(reference)
+    image, full_name = quote(reference), quote(normalize_image_reference(reference))
     script = f"""{DETECT}
 case $engine in
   {DOCKER}) docker save {image} ;;
   {CRIO}) podman save {image} ;;
-  *) ctr --namespace k8s.io images export - {image} ;;
+  *) {_ctr_archive_command("export")} - {full_name} ;;
 esac
 """
-    shown = f"ctr -n k8s.io images export - {image}   (or podman save, docker save)"
+    shown = f"ctr -n k8s.io images export - {full_name}   (or podman save, docker save)"
     return Command("image-save", script, timeout=limits.IMAGE, shown=shown, most=bounds.IMAGE)
 
 
@@ -637,8 +653,8 @@ def load_image(reference: str) -> Action:
             "  podman load >/dev/null",
             f"  podman image exists {quote(reference)}",
             "else",
-            "  ctr --namespace k8s.io images import - >/dev/null",
-            f"  ctr --namespace k8s.io images ls -q | grep -qxF {quote(reference)}",
+            f"  {_ctr_archive_command('import')} - >/dev/null",
+            f"  ctr --namespace k8s.io images ls -q | grep -qxF {quote(normalize_image_reference(reference))}",
             "fi",
         ],
         timeout=limits.IMAGE,

@@ -32,7 +32,7 @@ from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.trial import TRIAL_PREFIX
 from fleetrecover.docker.argv import build_docker_run_argv, env_passed_by_name, mask_spec_secrets
 from fleetrecover.docker.parts import Bind
-from fleetrecover.docker.spec import ContainerSpec, require_container_spec
+from fleetrecover.docker.spec import ContainerSpec, normalize_image_reference, require_container_spec
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
 from fleetrecover.language import _
@@ -573,7 +573,7 @@ def _ctr_run_arguments(spec: ContainerSpec, name: str) -> list[str]:
     network = ["--net-host"] if spec.network == "host" else []
     environment = ["--env-file", "/dev/stdin"] if spec.env else []
     options = [*environment, *network, *labels, *(["--cwd", spec.workdir] if spec.workdir else []), *mounts]
-    return [*options, spec.image, name, *spec.argv]
+    return [*options, normalize_image_reference(spec.image), name, *spec.argv]
 
 
 def _podman_run_arguments(spec: ContainerSpec) -> tuple[str, ...]:

@@ -17,7 +17,7 @@ from fleetrecover.apply.start import unblock_held_units
 from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.docker.rewrite import derive_isolated_container
 from fleetrecover.docker.spec import require_container_spec
-from fleetrecover.errors import CommandFailed, Refused
+from fleetrecover.errors import CommandFailed, OutcomeUnknown, Refused
 from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.model import Command, Host
 from tests.apply import test_quarantine_checks as test_proof
@@ -186,6 +186,26 @@ def test_the_exact_image_is_copied_and_not_another_with_the_same_tag(
     saved = [asked.command.script for asked in bench.transport.asked if asked.name == "image-save"]
     assert saved == ([f"docker save {brings}\n"] if brings else [])
     assert seen.of("note") == ["etcd1: copying the image etcd:3 from etcd2"] * bool(brings)
+
+
+@pytest.mark.parametrize("failing", ["image_save", "image_load"])
+def test_a_failed_copy_of_the_image_counts_against_the_host_that_lacks_it(bench: Bench, failing: str) -> None:
+    bench.driver.events = Onlooker()
+    copy = {"image_save": b"x", "image_load": b"", failing: failed(1)}
+    answer(bench, "etcd1", has_image=failed(1), **copy)
+    answer(bench, "etcd2", has_image=json.dumps([{"Id": "sha256:1"}]), **copy)
+    with pytest.raises(CommandFailed, match="the image etcd:3 could not be copied from etcd2") as raised:
+        bench.driver.call_step_handler(s.EnsureImage(*BASE, "etcd:3", "", "etcd2"))
+    assert raised.value.host == "etcd1"
+    assert "docker pull etcd:3" in (raised.value.hint or "")
+
+
+def test_a_source_that_is_lost_while_its_image_is_copied_is_at_fault(bench: Bench) -> None:
+    bench.driver.events = Onlooker()
+    answer(bench, "etcd1", has_image=failed(1), image_load=b"")
+    answer(bench, "etcd2", has_image=json.dumps([{"Id": "sha256:1"}]), image_save=OutcomeUnknown("etcd2", "dropped"))
+    with pytest.raises(OutcomeUnknown, match="etcd2: dropped"):
+        bench.driver.call_step_handler(s.EnsureImage(*BASE, "etcd:3", "", "etcd2"))
 
 
 def test_files_that_are_missing_are_named(bench: Bench) -> None:

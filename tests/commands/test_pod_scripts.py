@@ -242,6 +242,58 @@ def test_a_loaded_image_must_be_present_under_its_name(shell: list[str], tmp_pat
     assert world.ask(pods.load_image("etcd:2").command).returncode != 0, "it must be there then under that name"
 
 
+CTR = r"""
+cd "$WORLD" || exit 1
+case "$*" in
+  *--help) echo 'OPTIONS:'; [ -z "$LOCAL" ] || echo '   --local      Run export locally' ;;
+  *'images ls -q') echo "$STORED" ;;
+  *"images ls -q name==$STORED") echo "$STORED" ;;
+  *"images ls name==$STORED") printf 'REF TYPE DIGEST SIZE\n%s type sha256:48a8 1 MiB\n' "$STORED" ;;
+  *' run '* | *' export '* | *' import '*) echo "$*" >>ctr ;;
+esac
+"""
+
+
+@pytest.fixture
+def containerd(tmp_path, world):
+    settings = tmp_path / "kubelet/config.yaml"
+    settings.write_text(settings.read_text().replace("crio", "containerd"))
+    program(world.tools, "ctr", CTR)
+    return world
+
+
+@pytest.mark.parametrize(
+    ("written", "stored"),
+    [
+        ("etcd:1", "docker.io/library/etcd:1"),
+        ("mine/etcd:1@sha256:48a8", "docker.io/mine/etcd@sha256:48a8"),
+        ("localhost/etcd:1", "localhost/etcd:1"),
+        ("mirror:5000/etcd:1", "mirror:5000/etcd:1"),
+    ],
+)
+def test_ctr_gets_the_name_under_which_cri_stores_an_image(shell, tmp_path, containerd, written, stored):
+    assert containerd.ask(pods.read_image_digest(written).command, STORED=stored).stdout == b"sha256:48a8\n"
+    for command in (
+        pods.load_image(written).command,
+        pods.save_image(written),
+        Command("once", pods.run_image_program_once(written, ["etcdutl"])),
+        pods.run_temporary_container("copy", "kind: Pod\n", written, ["by-ctr"], [], [], "shown").command,
+    ):
+        assert containerd.ask(command, STORED=stored).returncode == 0, command.name
+    _, export, once, _ = (tmp_path / "ctr").read_text().splitlines()
+    assert stored in export.split() and stored in once.split()
+
+
+@pytest.mark.parametrize("flag", ["", "--local "])
+def test_an_image_bypasses_the_transfer_service_where_ctr_has_one(shell, tmp_path, containerd, flag):
+    for command in (pods.save_image("a.b/etcd:1"), pods.load_image("a.b/etcd:1").command):
+        assert containerd.ask(command, STORED="a.b/etcd:1", LOCAL=flag).returncode == 0
+    assert (tmp_path / "ctr").read_text().splitlines() == [
+        f"--namespace k8s.io images export {flag}- a.b/etcd:1",
+        f"--namespace k8s.io images import {flag}-",
+    ]
+
+
 @pytest.mark.parametrize(
     ("pod", "uid"), [("clustermesh-apiserver-7d9f-x2", "1b4e28ba-2fa1-11d2"), ("etcd-events-node1", "5eed" * 8)]
 )

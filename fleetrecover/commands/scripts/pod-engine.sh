@@ -1,5 +1,6 @@
 # The same functions for Docker, CRI-O and containerd. The plural *_pids and running_containers print lines of "ID PID".
 # A temporary container is one that a run has started without the kubelet.
+# has_image takes the name as the manifest has it, and the full name.
 if [ "$engine" = "$FR_DOCKER" ]; then
   # Docker lists a container as running for a moment after its process has gone.
   with_pids() {
@@ -32,7 +33,7 @@ else
   ctr_k8s() { ctr --namespace k8s.io "$@"; }
   engine_responds() { ctr_k8s tasks ls >/dev/null; }
   kubelet_etcd_ids() { ctr_k8s containers ls -q "$FR_THEIRS" | only_of_pod etcd ctr_k8s containers info; }
-  has_image() { [ -n "$(ctr_k8s images ls -q "name==$1")" ]; }
+  has_image() { [ -n "$(ctr_k8s images ls -q "name==$2")" ]; }
   running_containers() { ctr_k8s tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
   kubelet_etcd_pids() {
     etcd_ids=$(kubelet_etcd_ids)

@@ -62,7 +62,7 @@ if [ "$engine" = Docker ]; then
 elif [ "$engine" = CRI-O ]; then
   crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s images --quiet 'it'"'"'s $HOME; a b'
 else
-  ctr --namespace k8s.io images ls 'name==it'"'"'s $HOME; a b' | sed -n '2s/.* \(sha256:[0-9a-f]*\) .*/\1/p'
+  ctr --namespace k8s.io images ls 'name==docker.io/library/it'"'"'s $HOME; a b:latest' | sed -n '2s/.* \(sha256:[0-9a-f]*\) .*/\1/p'
 fi
 
 === inside
@@ -208,8 +208,8 @@ elif [ "$engine" = CRI-O ]; then
   podman load >/dev/null
   podman image exists etcd:1
 else
-  ctr --namespace k8s.io images import - >/dev/null
-  ctr --namespace k8s.io images ls -q | grep -qxF etcd:1
+  ctr --namespace k8s.io images import $(ctr images import --help | sed -n 's/^ *--local .*/--local/p') - >/dev/null
+  ctr --namespace k8s.io images ls -q | grep -qxF docker.io/library/etcd:1
 fi
 undo: the image stays
 
@@ -387,7 +387,7 @@ shown: ctr run …
 set -eu
 # the first 40 lines are those of fence
 if [ "$engine" = Docker ]; then puller=docker; else puller=crictl; fi
-has_image etcd:1 || { echo 'the image etcd:1 is not on this node any more:' "$puller" 'pull etcd:1' >&2; exit 1; }
+has_image etcd:1 docker.io/library/etcd:1 || { echo 'the image etcd:1 is not on this node any more:' "$puller" 'pull etcd:1' >&2; exit 1; }
 mkdir -p "$fenced_dir"
 log="$fenced_dir"/q.log
 : >"$log"
@@ -406,18 +406,18 @@ undo: the container is removed
 
 === save_image
 image-save: at most 3600.0 s, 17179869184 bytes, exit codes 0
-shown: ctr -n k8s.io images export - etcd:1   (or podman save, docker save)
+shown: ctr -n k8s.io images export - docker.io/library/etcd:1   (or podman save, docker save)
 FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
 … pod-detect.sh
 case $engine in
   Docker) docker save etcd:1 ;;
   CRI-O) podman save etcd:1 ;;
-  *) ctr --namespace k8s.io images export - etcd:1 ;;
+  *) ctr --namespace k8s.io images export $(ctr images export --help | sed -n 's/^ *--local .*/--local/p') - docker.io/library/etcd:1 ;;
 esac
 
 === run_once
 if FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
-… pod-detect.sh; [ "$engine" = CRI-O ]; then podman run --replace --pull=never --name fleetrecover-restore --rm --network=none --security-opt=label=disable --user=0:0 -e ETCDCTL_API=3 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; elif [ "$engine" = Docker ]; then docker rm --force fleetrecover-restore >/dev/null 2>&1 || true; docker run --name fleetrecover-restore --rm --network=none --security-opt=label=disable --user=0:0 -e ETCDCTL_API=3 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; else { ctr --namespace k8s.io tasks delete --force fleetrecover-restore; ctr --namespace k8s.io containers delete fleetrecover-restore; } >/dev/null 2>&1 || true; ctr --namespace k8s.io run --rm --env ETCDCTL_API=3 --mount type=bind,src=/a,dst=/b,options=rbind:rw etcd:1 fleetrecover-restore etcdutl 'it'"'"'s $HOME; a b' </dev/null; fi
+… pod-detect.sh; [ "$engine" = CRI-O ]; then podman run --replace --pull=never --name fleetrecover-restore --rm --network=none --security-opt=label=disable --user=0:0 -e ETCDCTL_API=3 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; elif [ "$engine" = Docker ]; then docker rm --force fleetrecover-restore >/dev/null 2>&1 || true; docker run --name fleetrecover-restore --rm --network=none --security-opt=label=disable --user=0:0 -e ETCDCTL_API=3 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; else { ctr --namespace k8s.io tasks delete --force fleetrecover-restore; ctr --namespace k8s.io containers delete fleetrecover-restore; } >/dev/null 2>&1 || true; ctr --namespace k8s.io run --rm --env ETCDCTL_API=3 --mount type=bind,src=/a,dst=/b,options=rbind:rw docker.io/library/etcd:1 fleetrecover-restore etcdutl 'it'"'"'s $HOME; a b' </dev/null; fi
 
 === placed
 neighbours: at most 20.0 s, 8388608 bytes, exit codes 0
