@@ -171,6 +171,15 @@ def fetch_kubernetes_programs(version: str, progress: Progress = lambda __: None
     return target / "usr/bin"
 
 
+def fetch_containerd_2(progress: Progress) -> Path:
+    """Return the directory with the programs of containerd 2, from the first suite that has it. Raises InputError."""
+    target = cache_directory() / f"containerd-2-{apt.query_dpkg_architecture()}"
+    if not target.is_dir():
+        progress(_("fetching containerd 2 from this machine's package mirror"))
+        _unpack_into(target, [_download_at_least("containerd", (2,))])
+    return target / "usr/bin"
+
+
 def _etcd_cache_directory(version: str) -> Path:
     return cache_directory() / f"etcd-{version}-{apt.query_dpkg_architecture()}"
 
@@ -325,12 +334,12 @@ def _fetch_libc_if_too_old(files: Sequence[Path], progress: Progress) -> Path | 
     target = cache_directory() / f"libc-{'.'.join(map(str, needed))}-{apt.query_dpkg_architecture()}"
     if not target.is_dir():
         progress(_("fetching a newer C library for it"))
-        _unpack_into(target, [_fetch_libc(needed)])
+        _unpack_into(target, [_download_at_least("libc6", needed)])
     return target
 
 
-def _fetch_libc(needed: tuple[int, ...]) -> bytes:
-    for mirror, found in _search_package_indexes(apt.read_apt_sources(), ("libc6",)):
+def _download_at_least(name: str, needed: tuple[int, ...]) -> bytes:
+    for mirror, found in _search_package_indexes(apt.read_apt_sources(), (name,)):
         for package in found:
             body = (
                 _download_from_any_mirror(package, [mirror])
@@ -340,5 +349,9 @@ def _fetch_libc(needed: tuple[int, ...]) -> bytes:
             if body is not None:
                 return body
     raise InputError(
-        _("no package of glibc {needed} or newer is on this machine's mirror", needed=".".join(map(str, needed)))
+        _(
+            "no package of {name} {needed} or newer is on this machine's mirror",
+            name=name,
+            needed=".".join(map(str, needed)),
+        )
     )

@@ -9,6 +9,7 @@ import hashlib
 import io
 import json
 import os
+import re
 import tarfile
 import threading
 from collections.abc import Sequence
@@ -22,7 +23,7 @@ from fleetrecover.lab import growth, image, kubeadm, kubelets, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import ALONE, GROUPS_SEEN
 from fleetrecover.lab.layout import PODS, HostSpec, LabState
-from fleetrecover.lab.packages import Progress, cache_directory
+from fleetrecover.lab.packages import Progress, cache_directory, fetch_containerd_2
 from fleetrecover.lab.rke import SSL, parse_version_tuple
 from fleetrecover.lab.system import LabError, wait_until
 from fleetrecover.language import _
@@ -352,6 +353,18 @@ class StaticPod:
             *((f"ETCDCTL_{k}", f"{PKI}/{file}") for k, file in files),
         ]
         return list(pods.build_pod_exec_argv(pods.OWN, given, ("etcdctl", *words)))
+
+
+def upgrade_to_containerd_2(lab: HostAccess, name: str) -> None:
+    """Replace this machine's containerd on a host. Its containers keep running, as in an upgrade of the package."""
+    for program in fetch_containerd_2(print).iterdir():
+        lab.write(name, f"/usr/bin/{program.name}", program.read_bytes(), "755")
+    lab.shell(name, "systemctl restart containerd")
+    wait_until(
+        lambda: re.search(rb"Server:\s+Version: +v?2\.", lab.exec(name, ["ctr", "version"]).stdout) is not None,
+        _("{host}'s {engine}", host=name, engine="containerd 2"),
+        timeout=60,
+    )
 
 
 def build_certificate_script(spec: HostSpec) -> str:

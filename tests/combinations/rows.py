@@ -12,6 +12,8 @@ LED, FROM, HOST_FAILS = "led", "from", "host-fails"
 """A survivor was the leader; the operator has no inventory; etcd cannot start on one of the lost hosts."""
 BYSTANDER = "bystander"
 """A second cluster runs on the same hosts."""
+CONTAINERD_2 = "containerd-2"
+"""The static pods run on containerd 2, in place of this machine's own version."""
 
 
 class Row(NamedTuple):
@@ -51,7 +53,7 @@ ROWS = (
     Row(KUBESPRAY, "3.2.21", 3, AUTH, KEY, SMALL, MACHINES_OFF, JUMP, (BYSTANDER,)),
     Row(KUBESPRAY, "3.4.23", 5, OPEN, PASSWORD, SMALL, DISKS_LOST, JUMP, (HOST_FAILS,)),
     Row(KUBESPRAY, "3.5.16", 2, OPEN, PASSWORD, LARGE, CONTAINERS_REMOVED, DIRECT),
-    Row(POD, "3.2.21", 2, AUTH, KEY, LARGE, DISKS_LOST, DIRECT),
-    Row(POD, "3.4.23", 3, OPEN, PASSWORD, SMALL, CONTAINERS_REMOVED, JUMP, (BYSTANDER,)),
+    Row(POD, "3.2.21", 2, AUTH, KEY, LARGE, DISKS_LOST, DIRECT, (CONTAINERD_2,)),
+    Row(POD, "3.4.23", 3, OPEN, PASSWORD, SMALL, CONTAINERS_REMOVED, JUMP, (BYSTANDER, CONTAINERD_2)),
     Row(POD, "3.5.16", 5, OPEN, KEY, SMALL, MACHINES_OFF, DIRECT, (LED,)),
 )

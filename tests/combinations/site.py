@@ -14,6 +14,7 @@ from pathlib import Path
 
 from fleetrecover.etcd.symptoms import WINDOW
 from fleetrecover.lab import Lab, rke
+from fleetrecover.lab.pods import upgrade_to_containerd_2
 from fleetrecover.lab.worker import make_worker
 from tests.combinations import rows
 from tests.combinations.rows import Row
@@ -73,6 +74,8 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
         stack.callback(lab.down)
         (lab.directory / OWNER).write_text(process(os.getpid()))
         for spec in lab.state.hosts:
+            if rows.CONTAINERD_2 in row.twists:
+                upgrade_to_containerd_2(lab, spec.name)
             make_worker(lab, spec)
         _share_processor(lab)
         bystander = stack.enter_context(Bystander(lab, directory)) if rows.BYSTANDER in row.twists else None
