@@ -26,7 +26,6 @@ from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_r
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.records.journal import state_directory
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import schedule
@@ -44,7 +43,6 @@ from fleetrecover.snapshots.catalogue import (
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
 from fleetrecover.snapshots.newest import sort_newest_first
 from fleetrecover.snapshots.reach import probe_history_reach
-from fleetrecover.snapshots.store import ContentCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.symptoms import flush_times_probe
 from fleetrecover.util.files import is_directory
@@ -113,8 +111,7 @@ def _read_snapshot_status(
 ) -> tuple[tuple[SnapshotSeen, ...], str, HistoryReach | None]:
     """Return each host's latest snapshot and schedule problem, why none could be listed, and the reach of the history."""
     try:
-        with ContentCache.persist_in_file(state_directory() / fleet.cluster / "checked-snapshots-1.json") as contents:
-            found = list_snapshots(fleet, transport, survey=survey, newest=NEWEST, losses=False, contents=contents)
+        found = list_snapshots(fleet, transport, survey=survey, newest=NEWEST, losses=False)
         schedules = schedule.query_schedule_statuses(fleet, transport, survey)
         left_stopped = {row.node for row in schedules if _is_rolling_left_stopped(survey, transport, row)}
     except FleetRecoverError as error:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import KW_ONLY, dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
@@ -32,13 +32,13 @@ from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.bucket_search import BucketSearch, rank_objects
 from fleetrecover.snapshots.catalogue import S3, AgeOrder, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.store import (
-    ContentCache,
     StoreError,
     fetch_and_inspect,
     fetch_and_unpack_copy,
     is_snapshot_name,
 )
 from fleetrecover.snapshots.transfer import Content, Obtained, Progress, ignore_progress
+from fleetrecover.snapshots.verified import VerifiedSnapshots
 from fleetrecover.util.secrets import register_secrets
 
 DOWNLOADS = 3
@@ -74,7 +74,7 @@ class BucketStore:
     metadata: Mapping[str, str] = field(default_factory=dict)
     downloads: int = DOWNLOADS
     _: KW_ONLY
-    contents: ContentCache | None = None  # the objects that were verified before
+    verified: VerifiedSnapshots = field(default_factory=VerifiedSnapshots)
 
     @property
     def name(self) -> str:
@@ -86,8 +86,8 @@ class BucketStore:
         return [*map(self._inspect, found[: self.downloads]), *found[self.downloads :]]
 
     def _inspect(self, file: SnapshotCopy) -> SnapshotCopy:
-        version = f"{self.settings.url} {file.path} {file.mtime} {self._etags.get(file.path)}"
-        return fetch_and_inspect(self, file, contents=self.contents, version=version)
+        version = f"{self._etags.get(file.path)} {file.size} {file.mtime}"
+        return fetch_and_inspect(self, file, partial(self.verified.get_or_read, self._place, file.path, version))
 
     def search_for_cluster(self, survey: Survey, newest: int, names: Sequence[str]) -> tuple[list[SnapshotCopy], str]:
         """Inspect objects until the cluster's `newest` latest intact ones are known. Other clusters may share the folder.
@@ -204,6 +204,10 @@ class BucketStore:
         folder = (self.settings.folder or "").strip("/")
         return f"{folder}/" if folder else ""
 
+    @property
+    def _place(self) -> str:
+        return f"{self.settings.url} {self.name}/{self._prefix}"
+
     def _object_key(self, url: str) -> str:
         return url.removeprefix(f"{self.name}/")
 
@@ -219,6 +223,7 @@ class BucketStore:
                         self._etags[url] = each.get("ETag", "")
                         at = each["LastModified"].timestamp()
                         found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
+        self.verified.forget_missing(self._place, {file.path for file in found})
         return rank_objects(found, AgeOrder.BY_NAME)
 
     def _fetch_object_metadata(self, url: str) -> dict[str, str] | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
+from functools import partial
 
 from fleetrecover import bounds
 from fleetrecover.cluster.histories import (
@@ -18,7 +19,8 @@ from fleetrecover.model import Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.catalogue import SnapshotState
-from fleetrecover.snapshots.store import ContentCache, HostStore
+from fleetrecover.snapshots.store import HostStore
+from fleetrecover.snapshots.verified import VerifiedSnapshots
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
@@ -40,22 +42,22 @@ def probe_snapshots_ahead(survey: Survey, transport: Transport, cache: ReadCache
     wal_created_at = min(
         (node.made - (node.clock_offset or 0.0) for node in live if node.made is not None), default=None
     )
-    contents = ContentCache()
 
-    def probe_host(host: Host) -> NodeFacts:
+    def probe_host(verified: VerifiedSnapshots, host: Host) -> NodeFacts:
         node = survey.node(host.name)
         try:
             return replace(
                 node,
                 other_data=(
                     *node.other_data,
-                    *_find_snapshots_ahead(survey, transport, cache, contents, node, wal_created_at),
+                    *_find_snapshots_ahead(survey, transport, cache, verified, node, wal_created_at),
                 ),
             )
         except FleetRecoverError:
             return node  # `check` and `snapshot list` report snapshots that cannot be read
 
-    found = probe_hosts([node.host for node in live], probe_host, timeout=bounds.SNAPSHOTS)
+    with VerifiedSnapshots.of_cluster(survey.fleet.cluster) as verified:
+        found = probe_hosts([node.host for node in live], partial(probe_host, verified), timeout=bounds.SNAPSHOTS)
     fresh = {name: node for name, node in found.items() if isinstance(node, NodeFacts) and node.other_data}
     return replace(survey, nodes=tuple(fresh.get(node.name, node) for node in survey.nodes)) if fresh else survey
 
@@ -75,12 +77,12 @@ def _find_snapshots_ahead(
     survey: Survey,
     transport: Transport,
     cache: ReadCache,
-    contents: ContentCache,
+    verified: VerifiedSnapshots,
     node: NodeFacts,
     wal_created_at: float | None,
 ) -> list[KeptData]:
     assert node.status_if_healthy is not None
-    store = HostStore(node.host, transport, survey.fleet.etcd.snapshots, cache=cache, contents=contents)
+    store = HostStore(node.host, transport, survey.fleet.etcd.snapshots, cache=cache, verified=verified)
     listed = store.read_directory()
     created = math.inf if wal_created_at is None else wal_created_at + (node.clock_offset or 0.0)
     earlier = replace(listed, files=tuple(file for file in listed.files if file.mtime <= created))

@@ -7,6 +7,7 @@ import posixpath
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 
 from fleetrecover import bounds
@@ -31,8 +32,9 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotCopy,
     make_catalogue,
 )
-from fleetrecover.snapshots.store import ContentCache, HostStore, StoreError, list_local_snapshots
+from fleetrecover.snapshots.store import HostStore, StoreError, list_local_snapshots
 from fleetrecover.snapshots.transfer import Progress, ignore_progress
+from fleetrecover.snapshots.verified import VerifiedSnapshots
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.parsing import clamp_timestamp
@@ -51,7 +53,6 @@ def list_snapshots(
     only: str = "",
     inspects: bool = True,
     losses: bool = True,
-    contents: ContentCache | None = None,
     above: int | None = None,
     assumes_intact: bool = False,
 ) -> Catalogue:
@@ -60,14 +61,14 @@ def list_snapshots(
     With `survey`, other clusters' snapshots are marked, and with `losses` each row says what a restore would lose.
     `cache` is that survey's cache. With `newest`, each node's files are inspected until that many are undamaged. Of the
     bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
-    on the nodes is opened. A file that is in `contents` is not opened again, and a node's file with a revision up to
+    on the nodes is opened. A file that was found intact before is not opened again, and a node's file with a revision up to
     `above` is not checked. With `assumes_intact`, a node's file may be listed as intact without a check.
     """
-    reads, known = cache or ReadCache(), contents or ContentCache()
+    reads = cache or ReadCache()
     cut: set[str] = set()
     now = furthest_ahead_clock_time(survey) if survey is not None else None
 
-    def list_on_host(host: Host) -> list[SnapshotCopy] | str:
+    def list_on_host(verified: VerifiedSnapshots, host: Host) -> list[SnapshotCopy] | str:
         try:
             store = HostStore(
                 host,
@@ -75,7 +76,7 @@ def list_snapshots(
                 fleet.etcd.snapshots,
                 progress,
                 cache=reads,
-                contents=known,
+                verified=verified,
                 only=only,
                 inspects=inspects,
                 cut=cut,
@@ -87,28 +88,21 @@ def list_snapshots(
         except StoreError as error:
             return error.message
 
-    found = probe_hosts(fleet.hosts, list_on_host, timeout=bounds.SNAPSHOTS)
     files: list[SnapshotCopy] = []
     problems: list[tuple[str, str]] = []
-    for name, value in found.items():
-        if isinstance(value, RemoteError):
-            problems.append((name, value.reason))
-        elif isinstance(value, str):
-            problems.append((name, value))
-        else:
-            files += value
-    if fleet.s3 is not None:
-        bucket = BucketStore(fleet.s3, progress, transport, downloads=downloads, contents=known)
-        try:
-            if survey is None or newest is None:
-                files += bucket.files(newest)
+    with VerifiedSnapshots.of_cluster(fleet.cluster) as verified:
+        for name, value in probe_hosts(fleet.hosts, partial(list_on_host, verified), timeout=bounds.SNAPSHOTS).items():
+            if isinstance(value, RemoteError):
+                problems.append((name, value.reason))
+            elif isinstance(value, str):
+                problems.append((name, value))
             else:
-                names = [file.name for file in files if file.members and not are_members_unknown(survey, file.members)]
-                uploads, cut_short = bucket.search_for_cluster(survey, newest, names)
-                files += uploads
-                problems += [(bucket.name, cut_short)] if cut_short else []
-        except StoreError as error:
-            problems.append((bucket.name, error.summary))
+                files += value
+        if fleet.s3 is not None:
+            bucket = BucketStore(fleet.s3, progress, transport, downloads=downloads, verified=verified)
+            uploads, problem = _list_bucket(bucket, survey, newest, files)
+            files += uploads
+            problems += [(bucket.name, problem)] if problem else []
     if fleet.etcd.distribution:  # the notes say what RKE's own restore would not find
         files = [replace(file, notes=()) for file in files]
     if local is not None:
@@ -126,6 +120,19 @@ def list_snapshots(
         else None
     )
     return replace(make_catalogue(files, best, problems, now), cut=tuple(sorted(cut)))
+
+
+def _list_bucket(
+    bucket: BucketStore, survey: Survey | None, newest: int | None, on_nodes: Sequence[SnapshotCopy]
+) -> tuple[list[SnapshotCopy], str]:
+    """Return the bucket's snapshots, and why some or all of them were not listed."""
+    try:
+        if survey is None or newest is None:
+            return bucket.files(newest), ""
+        names = [file.name for file in on_nodes if file.members and not are_members_unknown(survey, file.members)]
+        return bucket.search_for_cluster(survey, newest, names)
+    except StoreError as error:
+        return [], error.summary
 
 
 def list_snapshots_at_path(

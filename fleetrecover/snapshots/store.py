@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import json
+import operator
 import posixpath
 import shutil
 import threading
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -46,11 +46,11 @@ from fleetrecover.snapshots.transfer import (
     upload_to_node,
     with_content,
 )
+from fleetrecover.snapshots.verified import ReadContent, VerifiedSnapshots
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util.codec import Malformed, decode_json_value, encode_json_value
-from fleetrecover.util.files import read_bytes, write_private
-from fleetrecover.util.parsing import clamp_timestamp, load_json
+from fleetrecover.util.files import read_bytes
+from fleetrecover.util.parsing import clamp_timestamp
 from fleetrecover.util.signals import scratch_directory
 
 COUNTED = 64 << 20
@@ -233,11 +233,11 @@ def _stat_local_snapshot(path: Path) -> SnapshotCopy:
 
 
 def fetch_and_inspect(
-    store: SnapshotStore, file: SnapshotCopy, *, contents: ContentCache | None = None, version: str = ""
+    store: SnapshotStore, file: SnapshotCopy, remember: Callable[[ReadContent], Content | FormatError] = operator.call
 ) -> SnapshotCopy:
     """Fetch a file and add its contents to the row, or the reason why it is no readable snapshot.
 
-    It is not fetched if `contents` has it under `version`, which must change whenever the file does.
+    `remember` gets the function that fetches the file, and may return what that has found before.
     """
 
     def read() -> Content | FormatError:
@@ -248,7 +248,7 @@ def fetch_and_inspect(
                 return error
 
     try:
-        content = read() if contents is None else contents.get_or_read((version, file.size), read)
+        content = remember(read)
     except StoreError as error:
         return replace(file, state=SnapshotState.NOT_READ, reason=error.message)
     except OSError as error:
@@ -264,13 +264,13 @@ def fetch_and_inspect(
 
 @dataclass
 class ContentCache:
-    """Caches contents by file hash and size, so that a file on several nodes is opened once. Thread-safe."""
+    """Caches contents by file hash and path, so that a file on several nodes is opened once. Thread-safe."""
 
-    _seen: dict[tuple[str, int], Content | FormatError] = field(default_factory=dict)
+    _seen: dict[tuple[str, str], Content | FormatError] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
-    _busy: dict[tuple[str, int], threading.Lock] = field(default_factory=dict)
+    _busy: dict[tuple[str, str], threading.Lock] = field(default_factory=dict)
 
-    def get_or_read(self, key: tuple[str, int], read: Callable[[], Content | FormatError]) -> Content | FormatError:
+    def get_or_read(self, key: tuple[str, str], read: ReadContent) -> Content | FormatError:
         """Return the cached value, calling `read` only the first time."""
         with self._lock:
             busy = self._busy.setdefault(key, threading.Lock())
@@ -279,33 +279,9 @@ class ContentCache:
                 self._seen[key] = read()
         return self._seen[key]
 
-    @classmethod
-    @contextmanager
-    def persist_in_file(cls, path: Path) -> Iterator[ContentCache]:
-        """Yield a cache that starts with the file `path`, and then store the intact snapshots that were asked for there.
-
-        A node hashes its file on every use, so later damage is still found. A cache that fails only costs time.
-        """
-        stored: tuple[tuple[str, int, Content], ...] = ()
-        with suppress(OSError, FormatError, Malformed):
-            document = load_json(read_bytes(path, bounds.JSON), str(path))
-            stored = decode_json_value(document, tuple[tuple[str, int, Content], ...], path.name)
-        cache = cls({(digest, size): content for digest, size, content in stored})
-        yield cache
-        intact = []
-        for key in sorted(cache._busy):
-            content = cache._seen.get(key)
-            if isinstance(content, Content) and content.state is SnapshotState.WHOLE:
-                intact.append((*key, content))
-        if intact and tuple(intact) != stored:
-            with suppress(OSError, InputError):
-                for directory in (path.parent.parent, path.parent):  # `parents` would not make them private
-                    directory.mkdir(0o700, parents=True, exist_ok=True)
-                write_private(path, json.dumps(encode_json_value(tuple(intact))))
-
 
 _OPENED = ContentCache()
-"""The files that this process has opened, so that the parts of one command open none twice. Its keys include the file's hash."""
+"""The files that this process has opened, damaged ones too, so that the parts of one command open none twice."""
 
 
 @dataclass(frozen=True)
@@ -317,7 +293,7 @@ class HostStore:
     directory: str
     progress: Progress = ignore_progress
     cache: ReadCache = field(default_factory=ReadCache)
-    contents: ContentCache = field(default_factory=ContentCache)
+    verified: VerifiedSnapshots = field(default_factory=VerifiedSnapshots)
     only: str = ""
     inspects: bool = True
     _: KW_ONLY
@@ -325,6 +301,10 @@ class HostStore:
     above: int | None = None  # a file up to this revision is left unchecked
     assumes_intact: bool = False  # the caller verifies the file that it chooses
     now: datetime | None = None  # by the clock that is furthest ahead, if that is known
+
+    @property
+    def _place(self) -> str:
+        return f"{self.host.name}:{self.directory}"
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         directory = self.read_directory()
@@ -406,6 +386,8 @@ class HostStore:
             raise StoreError(format_text("{}: {}", self.host.name, why))
         if directory.is_cut:
             self.cut.add(self.host.name)
+        elif not self.only:
+            self.verified.forget_missing(self._place, {file.path for file in directory.files})
         files = [file for file in directory.files if is_snapshot_name(file.name) and self.only in ("", file.name)]
         return replace(directory, files=tuple(files))
 
@@ -510,12 +492,9 @@ class HostStore:
         hashing = commands.hash_snapshot_file(file.path, file.size, checksum=False)
         reader.prefetch([hashing, *file_edge_probes(file.path, file.size).values()])
         sha256 = reader.read(hashing).body
-
-        def open_once() -> Content | FormatError:
-            key = (f"{sha256} {file.path}", file.size)  # the notes depend on the name
-            return _OPENED.get_or_read(key, lambda: inspect_node_snapshot(reader, file, sha256, self.progress))
-
-        content = self.contents.get_or_read((sha256, file.size), open_once)
+        inspect = partial(inspect_node_snapshot, reader, file, sha256, self.progress)
+        open_once = partial(_OPENED.get_or_read, (sha256, file.path), inspect)  # the notes depend on the name
+        content = self.verified.get_or_read(self._place, file.path, sha256, open_once)
         if isinstance(content, FormatError):
             raise content
         return content

@@ -53,6 +53,23 @@ def random_file(tmp_path, size):
     return path
 
 
+def test_an_object_is_downloaded_again_only_if_it_was_replaced(server, tmp_path):
+    def listed():
+        moved = []
+        [row] = list_snapshots(
+            fleet_of(server.settings), LocalTransport(), progress=lambda *seen: moved.append(seen)
+        ).rows
+        return row.state, bool(moved)
+
+    path = tmp_path / upload(server, tmp_path, 1).rpartition("/")[2]
+    assert [listed(), listed()] == [(SnapshotState.WHOLE, True), (SnapshotState.WHOLE, False)]
+    path.write_bytes(bytes(path.stat().st_size))
+    store = BucketStore(server.settings)
+    store.remove(store.files())
+    store.put(path, sha256_of(path))
+    assert listed() == (SnapshotState.UNREADABLE, True)
+
+
 def test_an_upload_is_listed_and_restorable_by_name_and_by_url(server, tmp_path):
     url, fleet = upload(server, tmp_path, 1), fleet_of(server.settings)
     assert url == "s3://backups/prod/rke_etcd_snapshot_2020-01-01T00:00:00Z.zip"

@@ -15,7 +15,7 @@ import pytest
 from fleetrecover.errors import FormatError, Refused
 from fleetrecover.snapshots.catalogue import SnapshotState, make_catalogue, select_snapshot, snapshot_finding
 from fleetrecover.snapshots.listing import list_snapshots_at_path
-from fleetrecover.snapshots.store import ContentCache, HostStore, list_local_snapshots, unpack_local_snapshot
+from fleetrecover.snapshots.store import list_local_snapshots, unpack_local_snapshot
 from fleetrecover.snapshots.transfer import Obtained, sha256_of
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport
@@ -107,24 +107,3 @@ def test_a_file_is_found_anywhere_on_the_nodes(tmp_path: Path) -> None:
     assert places(f"{tmp_path}/db") == [(("db",), ("etcd1", "etcd2"))]
     assert places(f"etcd2:{tmp_path}/db") == [(("db",), ("etcd2",))]
     assert places("db") == places(f"{tmp_path}/missing") == places(f"etcd9:{tmp_path}/db") == []
-
-
-def test_a_checked_snapshot_is_downloaded_again_only_if_it_has_changed(tmp_path: Path, monkeypatch) -> None:
-    (tmp_path / "node").mkdir()
-    file, cache, data = tmp_path / "node/a.zip", tmp_path / "state/checked.json", snapshot()
-
-    def listed():
-        monkeypatch.setattr("fleetrecover.snapshots.store._OPENED", ContentCache())  # each `check` is a new process
-        transport = LocalTransport()
-        with ContentCache.persist_in_file(cache) as contents:
-            [found] = HostStore(node(1).host, transport, str(file.parent), contents=contents).files()
-        return found, transport.names.count("snapshot-fetch")
-
-    file.write_bytes(zip_of(("backup/a", data), method=0))
-    first, downloads = listed()
-    assert (first.state, downloads, listed()) == (SnapshotState.WHOLE, 1, (first, 0))
-    for garbage in ("{", "[[1]]"):
-        cache.write_text(garbage)
-        assert listed() == (first, 1)
-    file.write_bytes(zip_of(("backup/a", data[:-32] + bytes(32)), method=0))
-    assert listed()[0].state is SnapshotState.DAMAGED
