@@ -10,6 +10,7 @@
 | serving | a restore onto a cluster that takes writes, and its `undo` |
 | damaged | `recover`, when all three databases have lost their meta pages |
 | healthy | `diagnose`, `check`, `undelete` of 50 keys, and `snapshot list`, `save` and `prune` |
+| listed | `snapshot list`, `check` and `snapshot list` again, with one state directory |
 
 Needs root, the lab and `unzip`. The link, the data and the client are those of recovery.py. With `--against`, that other
 `fleetrecover` takes turns with this one. Every round is printed. The ratio is that of the first write, to the script's.
@@ -62,13 +63,13 @@ class Bench:
         self.taken.setdefault(title, []).append(last)
         print(f"{title}: {last}", file=sys.stderr)
 
-    def run(self, program: str, title: str, *words: str, code: int = 0) -> None:
+    def run(self, program: str, title: str, *words: str, code: int = 0, **environment: str) -> None:
         """Measure one command of fleetrecover, which must exit with `code`."""
 
         def work(scene: Scene) -> None:
             scene.expected_code = code
             inventory = str(scene.directory / "hosts.toml")
-            scene.run(*self.programs[program], "--inventory", inventory, *words, PYTHONPATH="")
+            scene.run(*self.programs[program], "--inventory", inventory, *words, PYTHONPATH="", **environment)
 
         self.measure(f"{title}, {program}", work)
 
@@ -131,7 +132,15 @@ def healthy(bench: Bench, program: str) -> None:
     bench.run(program, "snapshot prune", "snapshot", "prune", "--keep", "4", *confirmed)
 
 
-CASES = {case.__name__: case for case in (lost, latest, serving, damaged, healthy)}
+def listed(bench: Bench, program: str) -> None:
+    start_with(bench.lab, bench.lab.version, data=bench.data)
+    commands = {"first list": "snapshot list", "check after it": "check", "second list": "snapshot list"}
+    with tempfile.TemporaryDirectory(prefix="bench-", dir="/dev/shm") as state:
+        for title, command in commands.items():
+            bench.run(program, title, *command.split(), code=0, FLEETRECOVER_STATE=state)
+
+
+CASES = {case.__name__: case for case in (lost, latest, serving, damaged, healthy, listed)}
 
 
 def table(taken: dict[str, list[Taken]]) -> str:
