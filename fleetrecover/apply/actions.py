@@ -13,7 +13,7 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.diagnosis.advice import pull_image_advice
-from fleetrecover.errors import CommandFailed, InputError
+from fleetrecover.errors import SAME_COMMAND, CommandFailed, InputError
 from fleetrecover.inventory.rke_state import extract_etcd_certificates
 from fleetrecover.language import _, format_text, pluralize
 from fleetrecover.survey import rke_state
@@ -62,7 +62,7 @@ def ensure_image(driver: Driver, step: s.EnsureImage) -> str:
 def _missing_image_error(driver: Driver, step: s.EnsureImage, reason: str) -> CommandFailed:
     """Return the failure of the host that lacks the image, with the command that fetches it there."""
     fetch = pull_image_advice(driver.survey, driver.survey.node(step.node), step.image)
-    hint = _("{fetch}, then run the same command again", fetch=fetch)
+    hint = _("{fetch}, then run {again}", fetch=fetch, again=SAME_COMMAND)
     return CommandFailed(step.node, reason, exit_code=1, hint=hint)
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeGuard
 
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import ssh_responds
@@ -298,8 +299,10 @@ def missing_hosts_advice(
     if lost:
         retry = _("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(lost), recover=recover)
         steps.append(add_dead_to_commands(retry, tuple(absent)))
-    if broken:
-        advice = render_advice("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))
+    cures = {name: error.hint for name, error in (failed or {}).items() if error.hint and _names_retry(error.hint)}
+    steps += [add_dead_to_commands(_suggest_recover_as_retry(cure), tuple(absent)) for cure in cures.values()]
+    if without_cure := [name for name in broken if name not in cures]:
+        advice = render_advice("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(without_cure))
         steps.append(add_dead_to_commands(advice, tuple(absent)))
     reset = [each for name in unable for each in reset_host_findings(first_survey, first_survey.node(name))]
     or_not = [_("Or, {advice}.", advice=each.advice) for each in reset]
@@ -369,8 +372,12 @@ def _obstacle_removal_advice(
     return [format_text("{}: {}", ", ".join(hosts), advice) for advice, hosts in hosts_by_advice.items()]
 
 
+def _names_retry(advice: str) -> TypeGuard[Message]:
+    return isinstance(advice, Message) and "again" in advice.fields
+
+
 def _suggest_recover_as_retry(advice: str) -> str:
     """Put `recover` in the field `{again}`. After a finished restore, the same command would discard all writes since."""
-    if not isinstance(advice, Message) or "again" not in advice.fields:
+    if not _names_retry(advice):
         return advice
     return Message(advice.template, **{**advice.fields, "again": format_text("`{}`", RECOVER)})
