@@ -393,14 +393,21 @@ _SCHEDULE = (
 
 
 def print_schedule(out: Console, rows: Sequence[ScheduleRow]) -> None:
-    print_table(out, _SCHEDULE, [_build_schedule_row(row) for row in rows])
+    """Print each host's schedule. Hosts with the same row share it."""
+    hosts: dict[tuple[tuple[str, ...], str], list[str]] = {}
+    for row in rows:
+        built = _build_schedule_row(row)
+        hosts.setdefault((built.cells, built.note), []).append(row.node)
+    shared = [TableRow((", ".join(names), *cells), note=note) for (cells, note), names in hosts.items()]
+    print_table(out, _SCHEDULE, shared)
 
 
 def _build_schedule_row(row: ScheduleRow) -> TableRow:
+    """Return a host's row without its first cell, which is the host's name."""
     status = row.status
     rolling = "" if row.rolling is None else row.rolling.state
     if status is None or not status.installed:
-        return TableRow((row.node, _("none") if status else "", "", "", "", rolling), note=row.problem or row.note)
+        return TableRow((_("none") if status else "", "", "", "", rolling), note=row.problem or row.note)
     limit = _(", for {duration}", duration=format_interval(status.keep_for)) if status.keep_for else ""
     wanted = _(
         "every {duration}, keep {keep}{limit}", duration=format_interval(status.every), keep=status.keep, limit=limit
@@ -422,7 +429,7 @@ def _build_schedule_row(row: ScheduleRow) -> TableRow:
     if status.good is not None and status.good == status.last:
         good = status.name
     note = _("{problem}. {advice}", problem=row.problem, advice=row.advice) if row.advice else row.problem or row.note
-    return TableRow((row.node, wanted, status.means, last, good, rolling), note=note)
+    return TableRow((wanted, status.means, last, good, rolling), note=note)
 
 
 def format_interval(seconds: float) -> str:

@@ -30,7 +30,7 @@ from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.endings.run_advice import failed_results_advice
 from fleetrecover.errors import CommandFailed, FormatError, Refused, RemoteError, StoppedPartWay
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
@@ -111,15 +111,17 @@ def install_schedules(
     found = fan_out([node.host for node in nodes.values()], install_on_host)
     failed = {name: value.reason for name, value in found.items() if isinstance(value, RemoteError)}
     failed |= {n.name: n.problem.message if n.problem else "away" for n in survey.nodes if not n.is_accessible}
-    for name, scheduler in found.items():
-        if scheduler == LOOP:
-            events.note(
-                _(
-                    "{name} has neither systemd nor cron, so a background loop takes the snapshots. After each "
-                    "reboot, run `fleetrecover snapshot schedule` again",
-                    name=name,
-                )
+    if looping := [name for name, scheduler in found.items() if scheduler == LOOP]:
+        events.note(
+            ngettext(
+                "{hosts} has neither systemd nor cron, so a background loop takes the snapshots. After each "
+                "reboot, run `fleetrecover snapshot schedule` again",
+                "{hosts} have neither systemd nor cron, so a background loop takes the snapshots. After each "
+                "reboot, run `fleetrecover snapshot schedule` again",
+                len(looping),
+                hosts=", ".join(looping),
             )
+        )
     if fleet.etcd.user:
         events.note(
             _(

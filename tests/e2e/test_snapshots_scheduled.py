@@ -239,3 +239,34 @@ def test_a_recovery_keeps_a_snapshot_of_lost_writes_and_advises_a_schedule_for_a
         take_next(lab, host)
     assert ahead < scheduled(lab, "etcd2") and not behind & scheduled(lab)
     assert tool.run("snapshot", "unschedule").code == 0
+
+
+@pytest.mark.slow
+def test_a_snapshot_is_unpacked_once_and_later_damage_still_stops_its_pruning(fleet: Fleet, tmp_path) -> None:
+    lab, tool = fleet(1)
+    for number in range(4):
+        lab.client().fill(f"/{number}/", 10, 100)
+        saved(tool, f"s{number}")
+
+    def unpacks(*words: str) -> bool:
+        trace = tmp_path / f"{len(list(tmp_path.glob('*.trace')))}.trace"
+        assert tool.run(*words, "--trace", str(trace)).code in (0, 10)
+        return "snapshot-facts" in trace.read_text()
+
+    assert unpacks("snapshot", "list")
+    assert not any([unpacks("check"), unpacks("diagnose"), unpacks("snapshot", "list")])
+    assert not unpacks("snapshot", "prune", "--keep", "4", "--by-hand", "--yes", lab.name)
+    directory = lab.host("etcd1").path(DIRECTORY)
+    newest = f"{DIRECTORY}/s3.zip"
+    lab.shell("etcd1", f"cp -p {newest} /root/was; dd if=/dev/zero of={newest} bs=1 seek=200 count=50 conv=notrunc")
+    lab.shell("etcd1", f"touch -r /root/was {newest}; rm /root/was")
+    assert tool.run("snapshot", "prune", "--keep", "1", "--by-hand", "--yes", lab.name).code == 0
+    assert sorted(path.name for path in directory.glob("[!.]*")) == ["s2.zip", "s3.zip"]
+
+
+@pytest.mark.slow
+def test_hosts_without_a_scheduler_share_one_note(fleet: Fleet) -> None:
+    _, tool = fleet(3)
+    ran = tool.run("snapshot", "schedule")
+    assert tool.run("snapshot", "unschedule").code == ran.code == 0
+    assert ran.err.count("neither systemd nor cron") == ran.err.count("etcd1, etcd2, etcd3 have neither") == 1
