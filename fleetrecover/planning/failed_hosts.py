@@ -15,8 +15,9 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import find_rebootstrapped_hosts
 from fleetrecover.cluster.run_data import is_reset_copy_installed, was_read_from_backup
 from fleetrecover.cluster.runs import run_paths
+from fleetrecover.commands.codes import STILL_RUNNING
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.errors import FleetRecoverError, RemoteError, Unreachable, strip_host_prefix
+from fleetrecover.errors import CommandFailed, FleetRecoverError, RemoteError, Unreachable, strip_host_prefix
 from fleetrecover.etcd.output import FORGOTTEN
 from fleetrecover.facts import RESEED, NodeFacts, Survey
 from fleetrecover.language import _
@@ -48,7 +49,7 @@ from fleetrecover.survivor.evidence import build_survivor_candidates
 
 Failures = Mapping[str, FleetRecoverError]
 Done = Collection[tuple[str, str]]
-"""The steps of a run that have succeeded, as (class name, host)."""
+"""Steps of a run, as (class name, host)."""
 
 
 def writable_members(survey: Survey) -> tuple[NodeFacts, ...]:
@@ -91,6 +92,19 @@ def hosts_with_lost_entries(new_survey: Survey, failed: Failures) -> frozenset[s
         for name, error in failed.items()
         if FORGOTTEN in error.message or has_panicked_on_lost_entries(new_survey.node(name))
     )
+
+
+def hosts_started_after_fence(new_survey: Survey, failed: Failures, failed_steps: Done) -> frozenset[str]:
+    """Return the hosts whose data was in use when it was to be moved, by nothing that another fence would leave running.
+
+    The kubelet of a host that has just booted may start etcd from a manifest that it read before the fence.
+    """
+    found = set()
+    for name, error in failed.items():
+        node, was_in_use = new_survey.node(name), isinstance(error, CommandFailed) and error.exit_code == STILL_RUNNING
+        if was_in_use and (BackUpData.code, name) in failed_steps and node.is_accessible and not node.data_users:
+            found.add(name)
+    return frozenset(found)
 
 
 def await_unhealthy_stage(survey: Survey, hosts: Collection[str], run: str) -> Stage | None:

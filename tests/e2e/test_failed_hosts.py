@@ -4,17 +4,28 @@ from __future__ import annotations
 
 import re
 import signal
+from contextlib import closing
 
 import pytest
 
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands.pod_scripts import MANIFESTS
+from fleetrecover.flows.recovery.flow import recover
+from fleetrecover.flows.recovery.observe import RecoverEnvironment
+from fleetrecover.flows.recovery.run import RecoveryRun
+from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
+from fleetrecover.lab.system import wait_until
+from fleetrecover.remote import open_transport
 from fleetrecover.steps import ROLLING
 from tests.e2e.conditions import etcd_exits
 from tests.e2e.conftest import Fleet
+from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import saved
 from tests.e2e.test_networks import until
 from tests.e2e.tool import Ran, Tool
 from tests.e2e.witness import Witness
+from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -198,3 +209,40 @@ def test_a_voter_that_dies_while_the_next_member_is_added_is_named_and_left_out(
         witness.judge(scene, Ran(running.returncode, out, err))
         assert (running.returncode, list(witness.members())) == (10, ["etcd1", "etcd3"])
         assert "etcd2 does not respond" in err
+
+
+def start_fenced_pod(lab: Lab, host: str) -> None:
+    """The pod runs without a manifest, as if a slow kubelet had read that before the fence."""
+    lab.shell(host, f"cp {MANIFESTS}.fleetrecover/*.yaml {MANIFESTS}/etcd.yaml; systemctl start kubelet")
+    wait_until(lambda: "member/snap/db" in lab.shell(host, "ls -l /proc/[0-9]*/fd 2>/dev/null; true"), "etcd", 120)
+    lab.shell(host, f"systemctl stop kubelet; rm {MANIFESTS}/etcd.yaml")
+
+
+@pytest.mark.parametrize("runtime", ["docker", "static-pod"])
+def test_a_host_whose_etcd_starts_after_the_fence_is_fenced_again(fleet: Fleet, runtime: str, monkeypatch) -> None:
+    lab, tool = fleet(3, NEW, runtime=runtime)
+    written = lab.client().fill("/before/", 50)
+    lab.shell("etcd2", "docker stop etcd" if runtime == "docker" else "systemctl stop kubelet")
+    lab.shell("etcd3", "docker stop etcd" if runtime == "docker" else "systemctl stop kubelet")
+    for name in ("etcd2", "etcd3") if runtime != "docker" else ():
+        lab.kill_etcd(name)
+    replan, pending = RecoveryRun.replan_after_fence, ["etcd3"]
+
+    def replan_and_start_etcd(*arguments):
+        planned = replan(*arguments)
+        if pending and runtime == "docker":
+            lab.shell(pending.pop(), "docker start $(docker ps -aq --filter name=^etcd.fleetrecover)")
+        elif pending:
+            start_fenced_pod(lab, pending.pop())
+        return planned
+
+    monkeypatch.setattr(RecoveryRun, "replan_after_fence", replan_and_start_etcd)
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tool.state))
+    hosts = load_fleet(lab.inventory)
+    with closing(open_transport(hosts)) as transport:
+        report = recover(
+            RecoverEnvironment(hosts, transport, Quiet(), lambda *_: None), RecoverOptions(survivor="etcd1")
+        )
+    assert [(each.step, each.node) for each in report.outcomes if not each.ok] == [("KeepData", "etcd3")]
+    assert (report.outcome, report.missing) == ("recovered", ())
+    assert_whole(lab, tool, written)

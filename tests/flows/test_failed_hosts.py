@@ -7,20 +7,27 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands.codes import STILL_RUNNING
 from fleetrecover.endings.run_advice import FinalState, describe_stopped_run
 from fleetrecover.errors import CommandFailed, StoppedPartWay, Unreachable
-from fleetrecover.facts import Sighting
+from fleetrecover.facts import DataUser, Sighting
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import survey_and_plan
 from fleetrecover.flows.undo import flow as undo
-from fleetrecover.planning.failed_hosts import Guard, Stakes, find_reason_not_to_continue, has_every_acknowledged_write
+from fleetrecover.planning.failed_hosts import (
+    Guard,
+    Stakes,
+    find_reason_not_to_continue,
+    has_every_acknowledged_write,
+    hosts_started_after_fence,
+)
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.report.confirmation import build_consequence_rows
 from fleetrecover.util.run_names import LAST
 from tests.flows.builders import PANIC, env, fail_once, with_stopped_member
-from tests.planning.builders import with_node
+from tests.planning.builders import healthy_survey, with_node
 from tests.worlds import outage_series
 from tests.worlds.builders import off, on, product, say, serving, wiped  # noqa: F401 - product is a fixture
 from tests.worlds.regressions import available
@@ -257,6 +264,41 @@ def test_a_member_is_replaced_if_only_the_failed_step_has_seen_its_panic(monkeyp
     fail_once(monkeypatch, s.StartOriginal, lambda step: CommandFailed(step.node, PANIC, exit_code=1))
     answer = say(world, "recover")
     assert (answer.code, [plan.joins for plan in answer.plans]) == (0, [(), ("n3",)])
+
+
+@pytest.mark.parametrize("method", ["reseed", "reset"])
+@pytest.mark.parametrize(("starts", "missing"), [(1, ()), (2, ("n3",))])
+def test_a_host_whose_etcd_starts_after_the_fence_is_fenced_once_more(monkeypatch, method, starts, missing):
+    world = cluster()
+    for host in map(world.host, ("n1", "n2", "n3")):
+        world.stop(host, host.containers[0].id)
+    wiped(world, "n2")
+    do, n3, left = Hands.call_step_handler, world.host("n3"), [None] * starts
+
+    def doing(hands, step):
+        if isinstance(step, s.BackUpData) and step.node == "n3" and left:
+            left.pop()
+            world.start(n3, n3.containers[0].id)
+            raise CommandFailed("n3", "a container still runs on that data", exit_code=STILL_RUNNING)
+        return do(hands, step)
+
+    monkeypatch.setattr(Hands, "call_step_handler", doing)
+    report = recover(env(world), RecoverOptions(method=method, survivor="n1"))
+    assert (report.outcome, report.missing, left) == ("recovered", missing, [])
+    assert len(available(world)) == 3 - len(missing) and has_all_writes(world)
+
+
+def test_a_host_whose_data_another_container_uses_is_not_fenced_again():
+    failed = {"n2": CommandFailed("n2", "a container still runs on that data", exit_code=STILL_RUNNING)}
+    seen, move = healthy_survey(), {(s.BackUpData.code, "n2")}
+    used = with_node(
+        seen,
+        "n2",
+        data_users=(DataUser(id="ab", name="backup", path="/var/lib/etcd", is_container=True, is_etcd=False),),
+    )
+    assert hosts_started_after_fence(seen, failed, move) == {"n2"}
+    assert not hosts_started_after_fence(used, failed, move)
+    assert not hosts_started_after_fence(seen, failed, {(s.Fence.code, "n2")})
 
 
 def test_a_host_that_responds_again_is_not_left_out(monkeypatch):

@@ -19,6 +19,7 @@ from fleetrecover.planning.failed_hosts import (
     Guard,
     find_hosts_at_fault,
     find_reason_not_to_continue,
+    hosts_started_after_fence,
     hosts_with_lost_entries,
 )
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
@@ -59,14 +60,19 @@ class Replanner:
         # A new plan fixes some failures. A stopped member shows only at its start that it lacks entries.
         suspects = failed or own
         forgetful = hosts_with_lost_entries(latest_survey, suspects)
+        failed_steps = {(each.step, each.node) for each in self.outcomes if not each.ok}
+        restarted = hosts_started_after_fence(latest_survey, suspects, failed_steps)
         is_curable = all(
-            name in forgetful or is_failure_resolved(latest_survey, name, error) for name, error in suspects.items()
+            name in forgetful | restarted or is_failure_resolved(latest_survey, name, error)
+            for name, error in suspects.items()
         )
         if suspects and is_curable and self._retried.isdisjoint(suspects):
             self._retried.update(suspects)
-            return self._plan_without_failed_hosts(
+            following = self._plan_without_failed_hosts(
                 current, replace(options, forgetful=options.forgetful | forgetful), latest_survey, {}
             )
+            if following is not None or not restarted:
+                return following
         if not failed or not self._may_continue_without(current, latest_survey, failed):
             return None
         return self._plan_without_failed_hosts(
