@@ -777,11 +777,15 @@ class NodeFacts:
     taken_name: str = ""  # the instance's name, if a container that is no etcd has it
     helpers: tuple[tuple[str, str], ...] = ()  # other containers that matter: (name, state)
     images: frozenset[str] = frozenset()
+    etcd_images: tuple[
+        str, ...
+    ] = ()  # by name and tag; read only if its etcd is down, and of another version than its data
     lacks_image: bool = False  # read only for a static pod, and for a future service
     starters: tuple[Supervisor, ...] = ()
     starters_problem: Problem | None = None  # why the supervisors of etcd could not be listed
     launcher: Launcher | None = None  # read only if it may be why etcd is down
     pod_setup: PodSetup | None = None  # read only if the runtime shows no running etcd
+    missing_networks: tuple[str, ...] = ()  # named by the container that it would get
     missing_user: str = ""  # its service runs as this user, whom the host does not know
     other_etcd: str = ""  # the path at which a future service finds another etcd version
 
@@ -817,7 +821,7 @@ class NodeFacts:
     moved: bool = False  # the log grew during the survey: etcd is running and writing
     check: DataCheck | None = None
     pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
-    other_data: tuple[KeptData, ...] = ()  # databases ahead of its etcd, by file
+    other_data: tuple[KeptData, ...] = ()  # databases ahead of its etcd or of its data directory, by file
     data_users: tuple[DataUser, ...] = ()  # those that the fence would not stop
 
     # --- etcd's status ---

@@ -30,12 +30,14 @@ from fleetrecover.cluster.replica import (
 from fleetrecover.cluster.run_data import was_read_from_backup
 from fleetrecover.cluster.runs import ActiveRun, find_open_run, last_recovery_run_dir, run_by_id
 from fleetrecover.etcd.membership import Member, hex_id
-from fleetrecover.facts import NodeFacts, Problem, Survey
+from fleetrecover.facts import KeptData, NodeFacts, Problem, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext
 from fleetrecover.util.timestamps import format_utc_timestamp
 
 FOLLOWER_SLACK = 5000
 """Entries or revisions by which a follower may be ahead of what its cluster reported a moment earlier."""
+_CLOCK_SLACK = 2.0
+"""Seconds by which the times of two hosts' files may differ, after their clocks' offsets are taken off."""
 _COMMITTED_DATA = By.COMMIT | By.REVISION
 GIVEN_UP = "given-up"
 """The problem kind for data that `--survivor` gives up, and the suffix of data that the operator moved for that reason."""
@@ -288,11 +290,30 @@ def is_database_ahead_of_cluster(node: NodeFacts, revision: int, members: Iterab
     """Return whether a database with this revision and these members is ahead of a healthy member's cluster."""
     live = node.members or ()
     ids = {each.id for each in live}
-    endpoints = {peer_endpoint(url) for each in live for url in each.peer_urls}
-    # A directory that etcdutl restored without flags lists only its default URL, and was still meant for this host.
-    endpoints.add(peer_endpoint("http://localhost:2380"))
-    ours = any(each.id in ids or endpoints.intersection(map(peer_endpoint, each.peer_urls)) for each in members)
+    urls = [url for each in live for url in each.peer_urls]
+    ours = any(each.id in ids or _has_peer_url(each, urls) for each in members)
     return ours and node.status_if_healthy is not None and revision > node.status_if_healthy.revision
+
+
+def is_database_of_hosts(survey: Survey, members: Iterable[Member]) -> bool:
+    """Return whether a database has a member at the peer URL of a host's etcd, or at the usual one of a host without."""
+    urls: list[str] = []
+    for node in survey.nodes:
+        own = own_container(survey, node)
+        urls += own.peer_urls if own is not None else [f"https://{node.host.address}:2380"]
+    return any(_has_peer_url(each, urls) for each in members)
+
+
+def _has_peer_url(member: Member, urls: Iterable[str]) -> bool:
+    # A directory that etcd or etcdutl made without flags lists only the default URL, and was still meant for this host.
+    endpoints = {peer_endpoint(url) for url in (*urls, "http://localhost:2380")}
+    return not endpoints.isdisjoint(map(peer_endpoint, member.peer_urls))
+
+
+def best_other_database(nodes: Iterable[NodeFacts]) -> tuple[NodeFacts, KeptData] | None:
+    """Return the `other_data` with the highest revision, and its node. Data that the operator has given up does not count."""
+    found = [(node, data) for node in nodes for data in node.other_data if f".{GIVEN_UP}/" not in data.part]
+    return max(found, key=lambda pair: pair[1].revision or 0, default=None)
 
 
 def is_cluster_result_of_run(survey: Survey) -> bool:
@@ -426,6 +447,22 @@ def best_history(sides: Sequence[History]) -> History | None:
     if len(order) > 1 and order[1].has_v2_keys and order[0].highest_revision == order[1].highest_revision:
         return None
     return None if level else order[0]
+
+
+def has_best_history_begun_later(sides: Sequence[History]) -> bool:
+    """Return whether the furthest side began empty after another that has data. Its revision then counts other writes.
+
+    The time of a directory is only a sign, so this may choose words and no action.
+    """
+    best = best_history(sides)
+    if best is None or best.wal_created_at is None:
+        return False
+    # A restore and a reset make a new directory too, but continue the revision.
+    logs = [node.log for node in best.nodes if node.log is not None]
+    if any(not log.has_full_history or log.restore_index or log.force_removed_voters for log in logs):
+        return False
+    others = [side.wal_created_at for side in sides if not side.is_empty]
+    return any(began is not None and began + _CLOCK_SLACK < best.wal_created_at for began in others)
 
 
 def choose_survivor_of_side(side: History) -> NodeFacts | None:

@@ -102,8 +102,24 @@ def images_with_misleading_tags(survey: Survey) -> frozenset[str]:
 
 def image_version(container: Container) -> tuple[int, ...]:
     """Return the minor version in the image tag, such as (3, 6); () if the tag has none."""
-    found = re.search(r":v?(\d+)\.(\d+)(?![\d])", _etcd_image_name_and_tag(container))
-    return (int(found[1]), int(found[2])) if found else ()
+    return _version_in_tag(_etcd_image_name_and_tag(container))[:2]
+
+
+def _version_in_tag(name_and_tag: str) -> tuple[int, ...]:
+    found = re.search(r":v?(\d+\.\d+(?:\.\d+)?)", name_and_tag)
+    return parse_version_numbers(found[1]) if found else ()
+
+
+def find_image_of_version(node: NodeFacts, like: str, version: tuple[int, ...]) -> str:
+    """Return the host's latest image of a minor version, or "". One of the same repository as `like` comes first.
+
+    Another publisher's image may have other paths and another entrypoint.
+    """
+
+    def rank(image: str) -> tuple[bool, tuple[int, ...]]:
+        return image.rpartition(":")[0] == like.rpartition(":")[0], _version_in_tag(image.rpartition("/")[2])
+
+    return max((image for image in node.etcd_images if rank(image)[1][:2] == version), key=rank, default="")
 
 
 def flags_rejected_by_version(container: Container, version: tuple[int, ...]) -> tuple[str, ...]:

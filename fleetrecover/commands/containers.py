@@ -138,6 +138,9 @@ def read_engine_info(cli: str) -> Probe[dict[str, Any] | None]:
     return Probe(Command("engine-info", script, timeout=limits.ENGINE, ok_codes=(0, 1)), parse)
 
 
+_ETCD_IMAGE = re.compile(r"(?:\w[\w.:/-]*[/-])?etcd:\w[\w.-]*", re.ASCII)
+
+
 def read_image_id(cli: str, reference: str) -> Probe[str | None]:
     """Read the id of an image on the node, or None if it is missing."""
     script = f"{quote(cli)} inspect --type image {quote(reference)}\n"
@@ -147,6 +150,31 @@ def read_image_id(cli: str, reference: str) -> Probe[str | None]:
         return str(found[0].get("Id", "")) or None if found else None
 
     return Probe(Command("has-image", script, timeout=limits.ENGINE, ok_codes=INSPECT_EXIT_CODES), parse)
+
+
+def list_etcd_images(cli: str) -> Probe[tuple[str, ...]]:
+    """List the node's images whose name ends in "etcd", each as NAME:TAG."""
+    script = f"{quote(cli)} images --format '{{{{.Repository}}}}:{{{{.Tag}}}}'\n"
+
+    def parse(result: Result) -> tuple[str, ...]:
+        return tuple(line for line in result.text.splitlines() if _ETCD_IMAGE.fullmatch(line))
+
+    return Probe(Command("etcd-images", script, timeout=limits.LISTING), parse)
+
+
+def find_missing_networks(cli: str, names: Sequence[str]) -> Probe[tuple[str, ...]]:
+    """Read which of these networks the node lacks. A swarm's worker sees an overlay only once it is used, so it lacks none."""
+    docker = quote(cli)
+    script = (
+        f"{docker} network ls >/dev/null || exit 1\n"
+        f"[ \"$({docker} info -f '{{{{.Swarm.LocalNodeState}}}}' 2>/dev/null)\" != active ] || exit 0\n"
+        f'for name in {join(names)}; do {docker} network inspect "$name" >/dev/null 2>&1 || echo "$name"; done\n'
+    )
+
+    def parse(result: Result) -> tuple[str, ...]:
+        return tuple(name for name in names if name in result.text.splitlines())
+
+    return Probe(Command("missing-networks", script, timeout=limits.LISTING), parse)
 
 
 def inspect_container(cli: str, name: str) -> Probe[dict[str, Any] | None]:

@@ -48,10 +48,17 @@ def _format_tool_command(cli: str, image: str, *words: str, mount: tuple[str, st
     return join((cli, *fixed, *options, *entry))
 
 
+_NO_ETCDUTL = (
+    '*env:*etcdutl*"No such file"* | *etcdutl*"executable file not found"* | *"executable file"*etcdutl*"not found"*'
+)
+"""Shell patterns for how env, runc and crun report that the program is missing."""
+
+
 def detect_restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
     """Detect an image's restore tool and etcd version, in temporary containers without a network.
 
     `etcdutl` exists from 3.5 on and is the only choice from 3.6. `--bump-revision` exists from 3.4.27 and 3.5.10.
+    The tool's name is empty if etcd needs `etcdutl` and there is none.
     """
 
     def try_tool(tool: str) -> str:
@@ -66,12 +73,14 @@ def detect_restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
         f"version=$({print_version} 2>/dev/null | sed -n 's/^etcd Version: *//p') || true\n"
         'echo "version=$version"\n'
         f'case "$version" in 3.[0-4].*) ;; *)\n{try_tool("etcdutl")};;\nesac\n'
-        f'{try_tool("etcdctl")}\necho "$text" >&2; exit 1\n'
+        f'case "$version" in "" | 3.[0-5].*)\n{try_tool("etcdctl")};;\n'
+        f'*) case "$text" in {_NO_ETCDUTL}) echo tool=; exit 0;; esac;;\nesac\n'
+        'echo "$text" >&2; exit 1\n'
     )
 
     def parse(result: Result) -> RestoreTool:
         found = dict(line.partition("=")[::2] for line in result.text.splitlines())
-        if found.get("tool") not in ("etcdutl", "etcdctl"):
+        if found.get("tool") not in ("etcdutl", "etcdctl", ""):
             raise FormatError(_("the image has neither etcdutl nor etcdctl that can restore"), source=image)
         return RestoreTool(found["tool"], "bumps" in found, found.get("version", "").strip())
 

@@ -13,6 +13,7 @@ from fleetrecover.cluster.histories import (
     can_discard_other_side,
     choose_survivor_of_side,
     has_all_data_of_side,
+    has_best_history_begun_later,
 )
 from fleetrecover.cluster.interrupted import (
     has_staged_seed,
@@ -199,8 +200,10 @@ def choose_side_advice(
             survivor=silent,
             undo=undo_without_survivor_advice(survivors[silent], silent),
         )
-    best = best_history(sides) if len(offered_sides) > 1 and not level else None
-    if best is None and not level and all(side.has_v2_keys and side.wal_created_at for side in offered_sides):
+    has_begun_later = has_best_history_begun_later(sides)
+    best = best_history(sides) if len(offered_sides) > 1 and not level and not has_begun_later else None
+    have_v2_keys = all(side.has_v2_keys and side.wal_created_at for side in offered_sides)
+    if best is None and not level and (has_begun_later or have_v2_keys):
         # Members that were wiped have the younger WAL.
         offered_sides = sorted(offered_sides, key=lambda side: side.wal_created_at or 0)
     ways = [

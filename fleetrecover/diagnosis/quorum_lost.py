@@ -45,7 +45,7 @@ from fleetrecover.diagnosis.rules.elections import (
     failed_start_finding,
     peers_cannot_connect_finding,
 )
-from fleetrecover.diagnosis.rules.histories import DIVERGED, diverged_histories_finding
+from fleetrecover.diagnosis.rules.histories import DIVERGED, data_elsewhere_finding, diverged_histories_finding
 from fleetrecover.diagnosis.rules.hosts import (
     first_host_obstacle_finding,
     host_obstacle_findings,
@@ -372,6 +372,8 @@ def _diagnose_without_survivor(
     unlocated = unlocated or _unread_hosts_finding(survey, found, other)
     if unlocated is not None and not choice.contradiction:
         cause = unlocated
+    elif (elsewhere := data_elsewhere_finding(survey)) is not None:
+        found = [*found, elsewhere]
     named = survey.node(options.survivor) if options.survivor is not None else None
     if named is not None and not named.is_accessible:
         return build_blocked_diagnosis(

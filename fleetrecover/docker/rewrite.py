@@ -596,6 +596,15 @@ class NamedPath:
     kind: str
 
 
+_BUILT_IN_NETWORKS = ("", "default", "bridge", "host", "none", "pasta", "podman", "private", "slirp4netns")
+
+
+def list_named_networks(spec: ContainerSpec) -> tuple[str, ...]:
+    """Return the networks that have to be created on a host before the container. A mode such as `container:ID` is none."""
+    names = (spec.network, *(name for name, __ in spec.more_networks))
+    return tuple(name for name in names if name not in _BUILT_IN_NETWORKS and ":" not in name)
+
+
 def list_required_host_paths(spec: ContainerSpec) -> tuple[NamedPath, ...]:
     """Every host path that must be there before this command runs: `kind` is `file`, or `any` for a mount's source.
 

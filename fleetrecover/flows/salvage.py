@@ -468,8 +468,8 @@ def _check_database_tree(
     if key not in cache.checked:
         files = files_of(node)
         own = None if not thorough and files.is_database_intact_on_host() else files.download_database(BaseKind.OWN)
-        cache.checked[key] = own and find_database_damage(
-            own.read, own.base.size, node.log, files.log_files, thorough=thorough
+        cache.checked[key] = (
+            find_database_damage(own.read, own.base.size, node.log, files.log_files, thorough=thorough) if own else None
         )
     return cache.checked[key]
 

@@ -254,6 +254,18 @@ class Images(Protocol):
         """Return a probe for an image's id, which is None if the node lacks the image."""
         ...
 
+    def etcd_images(self) -> Probe[tuple[str, ...]] | None:
+        """Return a probe for the node's images of etcd; None if `created_from` has no use for them."""
+        ...
+
+    def created_from(self, definition: Definition, image: str) -> str | None:
+        """Return one line that creates the instance from another image, stopped; None if none is exact and free of secrets."""
+        ...
+
+    def missing_networks(self, definition: Definition) -> Probe[tuple[str, ...]] | None:
+        """Return a probe for the networks that a new instance needs and the node lacks; None if it needs none."""
+        ...
+
     def save_image(self, reference: str) -> Command:
         """Return the command that writes an image to standard output."""
         ...

@@ -24,9 +24,16 @@ from fleetrecover.commands.restore import (
 )
 from fleetrecover.commands.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.docker.argv import build_docker_run_argv, env_file_lines, env_passed_by_name, mask_spec_secrets
+from fleetrecover.docker.argv import (
+    build_docker_run_argv,
+    env_file_lines,
+    env_passed_by_name,
+    mask_spec_secrets,
+    seccomp_profile,
+)
 from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.docker.podman import refuse_systemd_managed, why_cannot_fence
+from fleetrecover.docker.rewrite import list_named_networks, preserve_anonymous_volumes
 from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
@@ -189,6 +196,24 @@ class Containers(ContainerDefinitions):
     def has_image(self, reference: str) -> Probe[str | None]:
         """Probe an image's id, which is None if the node lacks the image."""
         return containers.read_image_id(self.cli, reference)
+
+    def etcd_images(self) -> Probe[tuple[str, ...]]:
+        return containers.list_etcd_images(self.cli)
+
+    def created_from(self, definition: Definition, image: str) -> str | None:
+        """Return the `docker create` command with another image, unless it would lack a setting or show a secret."""
+        spec = require_container_spec(definition)
+        if spec.unknown or spec.auto_remove or seccomp_profile(spec) or mask_spec_secrets(spec) != spec:
+            return None
+        try:
+            changed = replace(preserve_anonymous_volumes(spec), image=image)
+            return join(build_docker_run_argv(changed, cli=self.cli, verb="create"))
+        except Unsupported:
+            return None
+
+    def missing_networks(self, definition: Definition) -> Probe[tuple[str, ...]] | None:
+        networks = list_named_networks(require_container_spec(definition))
+        return containers.find_missing_networks(self.cli, networks) if networks else None
 
     def dependents(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         return inspect_dependents(self.cli, names)

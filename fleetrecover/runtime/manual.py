@@ -79,6 +79,15 @@ def pull_image(manual_commands: ManualCommands, image: str) -> str:
     return manual_commands.get_image(image)
 
 
+def create_network(cli: str, name: str) -> str:
+    return join((cli, "network", "create", name))
+
+
+def replace_container(manual_commands: ManualCommands, name: str, keep_as: str, create: str) -> str:
+    """Keep a container stopped under another name, and `create` one in its place. `recover` starts it, not this command."""
+    return _chain_commands(stop_and_rename_command(manual_commands, name, keep_as), create)
+
+
 def swap_rancher_for_plain_etcd(
     manual_commands: ManualCommands, cli: str, rancher: Container, name: str, image: str
 ) -> str:
@@ -309,6 +318,11 @@ def rke_restore_snapshot(name: str) -> str:
 def receive_private_file(file_name: str) -> str:
     """Write the standard input to a file in the login's home directory, which only its owner may read."""
     return f"umask 077; cat >{quote(file_name)}"
+
+
+def install_program(name: str) -> str:
+    """Install a program from the login's home directory."""
+    return _chain_commands(join(("install", "-m", "755", name, f"/usr/local/bin/{name}")), join(("rm", name)))
 
 
 def place_rke_snapshot(file_name: str) -> str:

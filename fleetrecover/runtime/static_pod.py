@@ -351,6 +351,15 @@ class StaticPods(ContainerDefinitions):
         """Probe an image's digest, which is None if the node lacks the image."""
         return pods.read_image_digest(reference)
 
+    def etcd_images(self) -> None:
+        """Return None, because no command is printed that changes a manifest's image."""
+
+    def created_from(self, definition: Definition, image: str) -> None:
+        """Return None, because the kubelet starts a manifest as soon as it is written."""
+
+    def missing_networks(self, definition: Definition) -> None:
+        """Return None, because etcd uses the host's network."""
+
     def save_image(self, reference: str) -> Command:
         """Write an image to standard output."""
         return pods.save_image(reference)

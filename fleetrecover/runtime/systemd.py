@@ -224,6 +224,15 @@ class Systemd(ServiceDefinitions):
         """Probe for the binary in that version. The value is `reference` if it is installed."""
         return programs.probe_etcd_binary(reference)
 
+    def etcd_images(self) -> None:
+        """Return None, because no command is printed that changes a service's binary."""
+
+    def created_from(self, definition: Definition, image: str) -> None:
+        """Return None, because a service has no image."""
+
+    def missing_networks(self, definition: Definition) -> None:
+        """Return None, because etcd uses the host's network."""
+
     def dependents(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Probe the state of the named dependents that are services on the host."""
         return services.read_dependent_services(names)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
+from fleetrecover.cluster.histories import best_other_database
 from fleetrecover.cluster.obstacles import has_unread_data
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity, sort_by_severity
@@ -18,7 +19,7 @@ from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import UNKNOWN_DATA_DIR, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.snapshots.catalogue import Catalogue, snapshot_finding
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData, snapshot_finding
 from fleetrecover.snapshots.listing import best_revision_without_quorum, has_readable_wal, list_snapshots
 from fleetrecover.survey.cache import ReadCache
 
@@ -70,16 +71,34 @@ def add_snapshot_finding(load_catalogue: Callable[[], Catalogue], survey: Survey
             None, severity=Severity.INFO, problem=error.message, advice=""
         )
     else:
+        node, data = best_other_database(survey.nodes) or (None, None)
+        if node is not None and data is not None:  # a snapshot that is older than this database is not advised
+            found = replace(found, best=LatestData(node.name, data.revision, None))
         finding = snapshot_finding(found, log_readable=has_readable_wal(survey))
         unread = [*(node.name for node in survey.nodes if not node.reachable), *(place for place, __ in found.problems)]
         if finding is not None and finding.code == NO_SNAPSHOT.code and unread:
             problem = _("{places} could not be read", places=", ".join(unread))
             finding = SNAPSHOTS_UNREADABLE.build_finding(None, problem=problem, advice="")
+        elif finding is not None and finding.code == NO_SNAPSHOT.code:
+            finding = replace(finding, message=_add_searched_places(finding.message, survey.fleet))
     if finding is None:
         return diagnosis
     if is_data_unread:  # a snapshot that is ahead of the survivor is still named
         finding = replace(finding, advice="")
     return replace(diagnosis, findings=sort_by_severity([*diagnosis.findings, finding]))
+
+
+def _add_searched_places(problem: str, fleet: Fleet) -> str:
+    """Say where no snapshot was found. An installer may keep its own in another directory."""
+    if fleet.s3 is None:
+        return _(
+            "{problem}. Only {directory} on each host was searched", problem=problem, directory=fleet.etcd.snapshots
+        )
+    return _(
+        "{problem}. Only {directory} on each host and the bucket were searched",
+        problem=problem,
+        directory=fleet.etcd.snapshots,
+    )
 
 
 def without_unreachable_hosts(fleet: Fleet, survey: Survey) -> Fleet:

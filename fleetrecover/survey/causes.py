@@ -1,30 +1,35 @@
-"""Read what keeps a host's etcd from running, and whether an etcd that runs has left fuller data behind."""
+"""Read what keeps a host's etcd from running, and whether there is fuller data beside its data directory."""
 
 from __future__ import annotations
 
 import re
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, TypeVar
 
-from fleetrecover.cluster.histories import is_database_ahead_of_cluster, may_have_started_empty
+from fleetrecover.cluster.histories import is_database_ahead_of_cluster, is_database_of_hosts, may_have_started_empty
 from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.cluster.members import host_of_url, port_of_url
+from fleetrecover.cluster.replica import EMPTY_REVISION
+from fleetrecover.cluster.versions import data_version_of_node, image_version
 from fleetrecover.commands import causes, evidence, probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.causes import probe_address_unreachable
 from fleetrecover.commands.paths import DEFAULT_DATA
+from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.output import (
     STACK_LINES,
     find_fatal_error,
     has_tls_trust_error,
+    is_downgrade_error,
     is_fatal_only_in_wrapper,
     parse_last_records,
 )
-from fleetrecover.facts import AWAITS_QUORUM, Container, KeptData, Launcher, NodeFacts, Server
-from fleetrecover.model import Fleet
+from fleetrecover.facts import AWAITS_QUORUM, Container, KeptData, Launcher, NodeFacts, Server, Survey
+from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import ENGINE_UNITS, runtime_name_of, runtime_of
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
@@ -71,7 +76,7 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
         if _binds_peer_address(own) or node.lost_peer_addresses:
             node = replace(node, addresses=tuple(sorted(_read_or_none(reader, evidence.read_local_addresses()) or ())))
     if node.status is not None:
-        return _collect_fuller_databases(fleet, reader, node, own) if may_have_started_empty(node) else node
+        return _collect_fuller_databases(fleet, reader, node) if may_have_started_empty(node) else node
     if (wanted := _fixed_listen_addresses(own)) and (present := _read_or_none(reader, evidence.read_local_addresses())):
         lost, held = sorted(wanted - present), sorted(wanted & present)
         node = replace(node, lost_addresses=tuple(lost), listen_addresses=tuple(held))
@@ -80,9 +85,7 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
     waits = node.status_problem is not None and node.status_problem.kind == AWAITS_QUORUM
     is_alive = own.state in ("running", "starting")
     if _has_failed(own) or (is_alive and not waits):
-        text = _read_or_none(reader, _error_log_probe(fleet, node, own)) or ""
-        for secret in runtime_of(fleet, node.host).secrets(own.spec) if own.spec is not None else ():
-            text = text.replace(secret, "***")
+        text = _read_error_log(fleet, reader, node, own)
         began = parse_iso_timestamp(own.started_at) if is_alive else None
         restarted = began is not None and time.time() + (node.clock_offset or 0.0) - began < _CRASHES_WITHIN
         node = replace(
@@ -90,7 +93,28 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
             last_error=find_fatal_error(text, restarted=restarted),
             wrapper_failed=is_fatal_only_in_wrapper(text, restarted=restarted),
         )
-    return node
+    return _collect_version_mismatch(fleet, reader, node, own)
+
+
+def _read_error_log(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> str:
+    """Return the end of etcd's log, without the secrets of its definition."""
+    text = _read_or_none(reader, _error_log_probe(fleet, node, own)) or ""
+    for secret in runtime_of(fleet, node.host).secrets(own.spec) if own.spec is not None else ():
+        text = text.replace(secret, "***")
+    return text
+
+
+def _collect_version_mismatch(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> NodeFacts:
+    """Add the host's other images if etcd's tag is of another version than its data, and its refusal of that data."""
+    tagged, written = image_version(own), data_version_of_node(node)
+    if not tagged or not written or tagged == written:
+        return node
+    # Between two crashes, the log ends with a new start. Without the error, the tag would be taken for a misleading one.
+    if tagged < written and not node.last_error:
+        earlier = find_fatal_error(_read_error_log(fleet, reader, node, own), restarted=True)
+        node = replace(node, last_error=earlier if is_downgrade_error(earlier) else "")
+    listing = runtime_of(fleet, node.host).etcd_images()
+    return node if listing is None else replace(node, etcd_images=_read_or_none(reader, listing) or ())
 
 
 def _read_rke2_kubelet_failure(
@@ -217,20 +241,51 @@ def _error_log_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[str
     return member_log_probe(fleet, node, own, STACK_LINES // 4)
 
 
-def _other_databases_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[tuple[probes.WalFile, ...]]:
+def _other_databases_probe(fleet: Fleet, node: NodeFacts, own: Container | None) -> Probe[tuple[probes.WalFile, ...]]:
+    if own is None:
+        return evidence.find_other_databases(node.data.path if node.data else DEFAULT_DATA, ())
     mounts: Sequence[str] = ()
     if own.spec is not None and own.config is not None and not own.config.opaque:
         mounts = runtime_of(fleet, node.host).files(own.spec)
     return evidence.find_other_databases(own.data_path or DEFAULT_DATA, sorted(mounts))
 
 
-def _collect_fuller_databases(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> NodeFacts:
-    probe = _other_databases_probe(fleet, node, own)
+def _read_other_databases(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> Iterator[tuple[str, DbFacts]]:
+    """Yield the path and the facts of each readable database in and beside the data directory, except etcd's own."""
+    probe = _other_databases_probe(fleet, node, own_container_in_fleet(fleet, node))
     live = {f"{path.rstrip('/')}/member/snap/db" for path in (node.data.path, node.data.real)} if node.data else set()
     files = [file for file in _read_or_none(reader, probe) or () if file.path not in live]
-    found = []
     for file in files[:_MOST_DATABASES]:
         db = reader.catch_parse_problem("other-databases", lambda file=file: read_remote_db(reader, file))[0]  # type: ignore[misc]
-        if db is not None and is_database_ahead_of_cluster(node, db.revision, db.members):
-            found.append(KeptData(file.path, revision=db.revision))
+        if db is not None:
+            yield file.path, db
+
+
+def _collect_fuller_databases(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
+    found = [
+        KeptData(path, revision=db.revision)
+        for path, db in _read_other_databases(fleet, reader, node)
+        if is_database_ahead_of_cluster(node, db.revision, db.members)
+    ]
     return replace(node, other_data=tuple(found))
+
+
+def collect_databases_if_no_wal(survey: Survey, transport: Transport) -> Survey:
+    """Add the databases beside the data directories if no host has a WAL. The data may only have another path."""
+    if any(node.log is not None or node.status is not None for node in survey.nodes):
+        return survey
+
+    def search_host(host: Host) -> NodeFacts:
+        node = survey.node(host.name)
+        own_revision = node.db.revision if node.db is not None else EMPTY_REVISION
+        found = [
+            KeptData(path, revision=db.revision)
+            for path, db in _read_other_databases(survey.fleet, NodeReader(host, transport), node)
+            if db.revision > own_revision and is_database_of_hosts(survey, db.members)
+        ]
+        return replace(node, other_data=tuple(found))
+
+    hosts = [node.host for node in survey.nodes if node.is_accessible and node.data is not None]
+    searched = probe_hosts(hosts, search_host) if hosts else {}
+    fresh = {name: node for name, node in searched.items() if isinstance(node, NodeFacts)}
+    return replace(survey, nodes=tuple(fresh.get(node.name, node) for node in survey.nodes))

@@ -35,7 +35,7 @@ from fleetrecover.remote.fanout import Lookout
 from fleetrecover.survey.addresses import discover_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.cache import ReadCache
-from fleetrecover.survey.causes import cause_probes_to_prefetch, collect_failure_causes
+from fleetrecover.survey.causes import cause_probes_to_prefetch, collect_databases_if_no_wal, collect_failure_causes
 from fleetrecover.survey.etcd_users import collect_etcd_users
 from fleetrecover.survey.node import (
     cert_port_supervisor_probes,
@@ -178,7 +178,10 @@ def _read_nodes_and_cross_check(
     """Read every node, and then what depends on the facts of the others."""
     survey = _read_all_nodes(fleet, transport, logs, cache, lookout)
     survey = collect_etcd_users(discover_etcd_addresses(survey, transport), transport)
-    return find_certificate_donors(_probe_hosts_without_instance(survey, transport), transport) if logs else survey
+    if not logs:
+        return survey
+    survey = collect_databases_if_no_wal(survey, transport)
+    return find_certificate_donors(_probe_hosts_without_instance(survey, transport), transport)
 
 
 def _has_read_timed_out(node: NodeFacts) -> bool:

@@ -87,6 +87,8 @@ def prerequisite_probes(fleet: Fleet, host: Host, instance: Container | None) ->
         wanted["paths"] = probes.find_missing_files(named)
     if (user := find_missing_user(instance)) is not None:
         wanted["user"] = user
+    if not instance.id and (networks := rt.missing_networks(instance.spec)) is not None:
+        wanted["networks"] = networks
     # Unlike a container, a manifest does not keep its image.
     if instance.id and runtime_name_of(fleet, host) == "static-pod":
         wanted["image"] = rt.has_image(instance.image)
@@ -130,6 +132,7 @@ def collect_prerequisites(fleet: Fleet, reader: NodeReader, node: NodeFacts, ins
         certificates=_with_peer_hosts(fleet, node, instance),
         missing_paths=tuple(found.get("paths") or ()) if is_root else (),
         missing_user=found.get("user") or "",
+        missing_networks=found.get("networks") or (),
         lacks_image=lacks_image,
         other_etcd=(found.get("program") or "") if lacks_image else "",
     )

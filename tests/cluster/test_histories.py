@@ -441,7 +441,8 @@ def test_a_member_that_missed_a_reset_is_compared_with_the_fork_point() -> None:
 def test_the_finding_names_the_healthy_members_and_the_location_of_the_newer_data() -> None:
     better, aside = node(3, written(3, 40)), moved(node(4, written(4, 40)), kept("", "repair"))
     assert ahead_of_cluster_finding(survey(serves(1), better), [better]).message.startswith(
-        "the cluster on etcd1 is available, but lacks committed writes that are in etcd3's data"
+        "the cluster on etcd1 is available, but was wiped, rolled back or forked by an earlier reset. "
+        "It lacks committed writes that are in etcd3's data"
     )
     told = ahead_of_cluster_finding(survey(serves(1), serves(2), better, aside), [better, aside]).message
     assert told.startswith("the cluster on etcd1, etcd2 is available, but ") and "a run's backup of" in told
@@ -564,5 +565,17 @@ def test_a_member_is_said_to_have_lost_writes_only_if_a_record_explains_them(las
     back = node(2, replace(log(2, [(4, 33)]), last_write=33), db=database(23, applied=33), containers=DOWN)
     found = ahead_of_cluster_finding(survey(live, back), [back])
     assert ("etcd2 has writes that run abcd could not recover" in found.message) is explained
-    assert ("wiped or rolled back" in found.message) is not explained
+    assert ("etcd1 is available, but was wiped" in found.message) is not explained
     assert ("--survivor etcd2" in found.advice) is not explained and "--survivor etcd1" in found.advice
+
+
+@pytest.mark.parametrize(
+    ("created", "is_ranked"),
+    [((900.0, 100.0), False), ((100.0, 900.0), True), ((101.0, 100.0), True), ((None, 100.0), True)],
+)
+def test_a_side_that_began_empty_after_the_other_is_not_recommended_by_its_revision(created, is_ranked) -> None:
+    more = node(1, written(1, 61), db=database(62, applied=64), containers=DOWN, made=created[0])
+    fewer = node(3, written(3, 55, term=3), db=database(56, applied=58), containers=DOWN, made=created[1])
+    found = diverged_histories_finding(survey(more, fewer), [History((more,)), History((fewer,))])
+    assert ("ahead: etcd1" in found.message, "(ahead)" in found.advice) == (is_ranked, is_ranked)
+    assert (found.advice.index("--survivor etcd1") < found.advice.index("--survivor etcd3")) is is_ranked

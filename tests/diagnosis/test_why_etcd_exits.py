@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.histories import is_database_ahead_of_cluster, may_have_started_empty
+from fleetrecover.cluster.histories import is_database_ahead_of_cluster, is_database_of_hosts, may_have_started_empty
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
@@ -16,6 +16,7 @@ from fleetrecover.etcd.output import find_fatal_error
 from fleetrecover.facts import KeptData, LastWrite, NodeFacts
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
+from tests.runtime.instances import member
 
 FATAL = '{"level":"fatal","msg":"discovery failed","error":"listen tcp: bind: in use","stacktrace":"main.go:40"}'
 
@@ -94,3 +95,17 @@ def test_a_restored_cluster_and_another_clusters_data_stay_quiet() -> None:
         and not is_database_ahead_of_cluster(one, 500, [theirs])
         and not is_database_ahead_of_cluster(one, 5, [ours])
     )
+
+
+@pytest.mark.parametrize(
+    ("url", "is_ours"),
+    [
+        ("https://10.0.0.1:2380", True),
+        ("http://localhost:2380", True),
+        ("https://10.0.0.1:2382", False),
+        ("https://10.9.9.9:2380", False),
+    ],
+)
+@pytest.mark.parametrize("containers", [(member(),), ()], ids=["with etcd", "without"])
+def test_a_database_beside_a_host_without_a_wal_counts_only_with_a_member_there(containers, url, is_ours) -> None:
+    assert is_database_of_hosts(survey(node(1, containers=containers)), [Member(77, "m", (url,))]) is is_ours

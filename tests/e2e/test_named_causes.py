@@ -7,10 +7,13 @@ import pytest
 from fleetrecover.lab import rke
 from fleetrecover.lab.debian import read_packaged_unit_files
 from fleetrecover.lab.system import wait_until
-from tests.e2e.advice import finding, type_lines, types, with_sudo_password
+from fleetrecover.runtime import manual
+from tests.e2e.advice import finding, follow, quoted, run_first, type_line, type_lines, types, with_sudo_password
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole
+from tests.e2e.snapshots import saved
 from tests.e2e.tool import Tool
+from tests.etcd import binaries
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -145,3 +148,61 @@ def test_a_service_that_exits_with_a_code_is_not_said_to_be_killed(newcomer, tmp
         lab.shell("etcd1", "systemctl start etcd")
         lab.wait_healthy()
     assert "last with exit code 2" in finding(tool, "keeps-stopping")["message"]
+
+
+def test_data_beside_the_data_directory_is_named_and_restored_only_by_the_printed_command(fleet):
+    lab, tool = fleet(1, VERSION)
+    written = lab.client().fill("/before/", 50)
+    lab.shell("etcd1", "docker stop etcd; mv /var/lib/etcd/member /var/lib/etcd/member.bak")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert refused.code == 20 and "/var/lib/etcd/member.bak," in refused.err, refused.err
+    restored = run_first(tool, finding(tool, "data-elsewhere")["advice"], "--yes", lab.name)
+    assert restored.code == 0, restored.err
+    assert_whole(lab, tool, written)
+
+
+@types(manual.install_program)
+def test_a_restore_without_etcdutl_prints_the_commands_that_install_it(newcomer, tmp_path):
+    lab, __ = newcomer(1, "3.6.14", runtime="systemd")
+    lab, tool = with_sudo_password(lab, Tool(lab.inventory, tmp_path / "state"))
+    written = lab.client().fill("/before/", 50)
+    saved(tool, "nightly")
+    lab.shell("etcd1", "systemctl stop etcd; rm -r /var/lib/etcd/member /usr/local/bin/etcdutl")
+    refused = tool.run("snapshot", "restore", "nightly", "--yes", lab.name)
+    assert refused.code == 20 and "only with etcdutl" in " ".join(refused.err.split()), refused.err
+    for line in (each for each in quoted(refused.err) if each.startswith("ssh ")):
+        typed = type_line(f"cd {binaries.find('3.6.14', 'etcdutl').parent}; {line}")
+        assert typed.code == 0, typed.text
+    restored = tool.run("snapshot", "restore", "nightly", "--yes", lab.name)
+    assert restored.code == 0, restored.err
+    assert_whole(lab, tool, written)
+
+
+@types(manual.replace_container)
+def test_a_container_that_is_older_than_its_data_is_recreated_by_the_printed_command(newcomer, tmp_path):
+    lab, __ = newcomer(1, VERSION)
+    lab, tool = with_sudo_password(lab, Tool(lab.inventory, tmp_path / "state"))
+    written = lab.client().fill("/before/", 50)
+    lab.upgrade_etcd("etcd1", "3.3.25")
+    wait_until(lambda: "cannot be downgraded" in lab.shell("etcd1", "docker logs etcd 2>&1"), "etcd's refusal", 60)
+    assert tool.run("recover", "--yes", lab.name).code == 20
+    follow(tool, "image-version")
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert lab.client().verify(written, "etcd1").is_intact
+
+
+@types(manual.create_network)
+def test_a_host_without_the_containers_network_is_left_out_of_the_plan_until_it_is_created(newcomer, tmp_path):
+    lab, __ = newcomer(3, VERSION)
+    lab, tool = with_sudo_password(lab, Tool(lab.inventory, tmp_path / "state"))
+    lab.client().fill("/before/", 50)
+    for name in ("etcd1", "etcd2"):
+        create = tool.run("run-config", name).out.replace("docker run", "docker create").replace("--detach", "")
+        on_network = create.replace("--network=host", "--network=shop -p 2379:2379 -p 2380:2380")
+        lab.shell(name, f"docker rm -f etcd; docker network create shop; {on_network}")
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker stop etcd; rm -r /var/lib/etcd/member")
+    lab.shell("etcd3", "docker rm etcd")
+    assert "lacks the network shop" in tool.run("plan", "--json").document["left_out"]["etcd3"]
+    follow(tool, "network-missing")
+    assert not tool.run("plan", "--json").document["left_out"]

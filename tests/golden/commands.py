@@ -173,6 +173,8 @@ def _containers() -> Iterator[Made]:
     yield "containers", c.inspect_etcd_containers("docker", "etcd")
     yield "engine_info", c.read_engine_info("docker")
     yield "has_image", c.read_image_id("docker", "reg/etcd:v3")
+    yield "etcd_images", c.list_etcd_images("docker")
+    yield "missing_networks", c.find_missing_networks("docker", ["shop", SHELL_ODD])
     yield "images", c.inspect_images("docker", ["sha256:1", "sha256:2"])
     yield "images none", c.inspect_images("docker", [])
     yield "refuse_running", c.refuse_data_in_use("docker", "/d")

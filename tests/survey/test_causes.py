@@ -6,16 +6,25 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands import causes, symptoms
+from fleetrecover.cluster.versions import images_with_misleading_tags
+from fleetrecover.commands import causes, containers, restore, symptoms
 from fleetrecover.commands.etcdctl import NOT_ACCEPTING
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.errors import FormatError
+from fleetrecover.facts import LastWrite
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.planning.recovery.repair import has_panicked_on_lost_entries
+from fleetrecover.survey.causes import collect_failure_causes
 from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.systemd.unit import UnitSpec
 from fleetrecover.util.clock import utc_now_iso
 from tests.commands.shells import EACH_SHELL, program, run
+from tests.diagnosis.builders import container_with_flags
+from tests.fakes.local import LocalTransport
+from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
+from tests.fakes.surveys import database, node, survey
 from tests.fakes.transport import FakeTransport, failed
 from tests.survey.builders import INSPECT, sound
 
@@ -181,3 +190,46 @@ def test_a_member_that_panics_for_lack_of_entries_is_known_at_any_moment_of_its_
         started=utc_now_iso() if is_young else STARTED, recent_log=log, container_logs=log, endpoint_status=status
     )
     assert has_panicked_on_lost_entries(survey.nodes[0]) is is_replaced
+
+
+def restore_tool_of(directory, version, **tools):
+    program(directory, "etcd", f"echo 'etcd Version: {version}'")
+    for name, script in tools.items():
+        program(directory, name, script)
+    probe = restore.detect_restore_tool(restore.ON_HOST, f"{directory}/etcd:v{version}")
+    return NodeReader(Host("etcd1", "10.0.0.1"), LocalTransport()).read(probe)
+
+
+def test_etcd_3_6_without_etcdutl_has_no_restore_tool_and_3_5_has_etcdctl(tmp_path):
+    assert restore_tool_of(tmp_path, "3.6.14", etcdctl="echo usage") == restore.RestoreTool("", False, "3.6.14")
+    assert restore_tool_of(tmp_path, "3.5.16", etcdctl="echo --data-dir").name == "etcdctl"
+    assert restore_tool_of(tmp_path, "3.6.14", etcdutl="echo --data-dir").name == "etcdutl"
+
+
+def test_an_etcdutl_that_fails_shows_its_own_error(tmp_path):
+    with pytest.raises(FormatError, match="GLIBC"):
+        restore_tool_of(
+            tmp_path, "3.6.14", etcdctl="echo usage", etcdutl="echo 'etcdutl: GLIBC_2.34 not found'; exit 1"
+        )
+
+
+@pytest.mark.parametrize(("swarm", "missing"), [("inactive", ("shop",)), ("active", ())])
+def test_a_network_is_missing_unless_a_swarm_may_bring_it(tmp_path, swarm, missing):
+    program(tmp_path, "docker", f'case "$*" in info*) echo {swarm} ;; "network inspect shop") exit 1 ;; esac')
+    assert answer(containers.find_missing_networks(f"{tmp_path}/docker", ["there", "shop"])) == missing
+
+
+@pytest.mark.parametrize(("error", "is_named"), [("cluster cannot be downgraded", True), ("bind: in use", False)])
+def test_an_image_that_has_refused_its_data_is_named_between_two_crashes(error, is_named):
+    own = replace(container_with_flags("3.3.10"), state="restarting", exit_code=1, created="2026-01-01T00:00:00Z")
+    one = node(1, log(1, [(2, 20)], voters=(1,)), containers=(own,), db=database(9), signs=(LastWrite("0.wal", 2e9),))
+    text = f"2026-01-01 00:00:01.0 C | etcdserver: {error}\n" + "2026-01-01 00:00:02.0 I | raft: starting\n" * 40
+    answers = {
+        "local-addresses": "",
+        "container-logs": text,
+        "etcd-images": "rancher/coreos-etcd:v3.4.3\nbusybox:1\netcd:<none>\n",
+    }
+    reader = NodeReader(one.host, FakeTransport({"etcd1": answers}))
+    seen = collect_failure_causes(survey(one).fleet, reader, one)
+    assert bool(images_with_misleading_tags(survey(seen))) is not is_named
+    assert seen.etcd_images == ("rancher/coreos-etcd:v3.4.3",)

@@ -8,11 +8,12 @@ from dataclasses import replace
 from itertools import combinations
 
 from fleetrecover.cluster.histories import (
-    GIVEN_UP,
     History,
     best_history,
+    best_other_database,
     can_discard_other_side,
     find_recoveries_that_lost_writes,
+    has_best_history_begun_later,
     histories_of_host_groups,
     is_cluster_result_of_run,
     serving_nodes,
@@ -85,8 +86,7 @@ FULLER_VOLUME = FULLER_DATA.with_wording(
 
 
 def _newer_data_on_host_finding(survey: Survey, live: Sequence[NodeFacts], revision: int) -> Finding | None:
-    found = [(node, data) for node in live for data in node.other_data if f".{GIVEN_UP}/" not in data.part]
-    node, data = max(found, key=lambda pair: pair[1].revision or 0, default=(None, None))
+    node, data = best_other_database(live) or (None, None)
     if node is None or data is None or (data.revision or 0) <= revision or is_cluster_result_of_run(survey):
         return None
     own = own_container(survey, node)
@@ -95,6 +95,31 @@ def _newer_data_on_host_finding(survey: Survey, live: Sequence[NodeFacts], revis
     copy = format_copy_data_out_line(survey, node, own) if own is not None and inside else ""
     return (FULLER_VOLUME if inside else FULLER_DATA).build_finding(
         node.name, revision=revision, path=data.part, before=data.revision, restore=restore, inside=inside, copy=copy
+    )
+
+
+DATA_ELSEWHERE = FindingType(
+    "data-elsewhere",
+    Severity.WARNING,
+    N_("{node} has etcd data at revision {revision:,} in {directory}, but etcd's data directory is {data_dir}"),
+    N_(
+        "if that is the data to keep, `{restore}` restores its database. To keep the last writes in its WAL too, "
+        "instead correct etcd's --data-dir or move the data back"
+    ),
+)
+
+
+def data_elsewhere_finding(survey: Survey) -> Finding | None:
+    """Return the finding for a database beside the data directory of a cluster without a WAL. Only the operator chooses it."""
+    node, data = best_other_database(survey.nodes) or (None, None)
+    if node is None or data is None or node.data is None:
+        return None
+    return DATA_ELSEWHERE.build_finding(
+        node.name,
+        revision=data.revision,
+        directory=data.part.removesuffix("/snap/db").removesuffix("/member"),
+        data_dir=node.data.path,
+        restore=Rerun(("snapshot", "restore", f"{node.name}:{data.part}")),
     )
 
 
@@ -307,8 +332,8 @@ CLUSTER_BEHIND_DISK = FindingType(
     "forgotten",
     Severity.ERROR,
     N_(
-        "the cluster on {names} is available, but lacks committed writes that are in {disk}: {sides}. It was wiped or "
-        "rolled back, or an earlier reset forked it"
+        "the cluster on {names} is available, but was wiped, rolled back or forked by an earlier reset. It lacks "
+        "committed writes that are in {disk}: {sides}"
     ),
 )
 
@@ -416,6 +441,6 @@ def _configure_hosts_advice(survey: Survey, sides: Sequence[History]) -> str:
 def _describe_sides(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
     best = None if level else best_history(sides)
     ahead = _("ahead: {names}", names=best.host_names) if best is not None else _("no side is ahead")
-    if level:
+    if level or has_best_history_begun_later(sides):
         ahead = _("their revisions cannot be compared")
     return format_bullet_list([side.describe(cluster=cluster, positions=False) for side in sides], ahead)

@@ -18,10 +18,10 @@ from fleetrecover.commands.causes import KUBEADM_FILES
 from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, pull_image_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA, WRONG_NAMES, certificate_validity_findings
-from fleetrecover.diagnosis.suggestions import render_advice
+from fleetrecover.diagnosis.suggestions import OnHost, render_advice
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
-from fleetrecover.runtime import manual
+from fleetrecover.runtime import manual, runtime_of
 
 PATHS_MISSING = FindingType(
     "path-missing",
@@ -29,6 +29,17 @@ PATHS_MISSING = FindingType(
     N_("{node} lacks paths that etcd's definition names: {paths}"),
     N_("copy them there, then run `{recover}`"),
     check="certificates",
+)
+
+NETWORK_MISSING = FindingType(
+    "network-missing",
+    Severity.ERROR,
+    N_("{node} lacks the network {network}, which etcd's container needs"),
+    N_(
+        "create it with the driver and subnet that it has on the other hosts. For the defaults, run `{create}`, "
+        "then `{recover}`"
+    ),
+    check="image",
 )
 
 NO_ETCDCTL = FindingType(
@@ -54,6 +65,11 @@ def incomplete_installation_findings(survey: Survey, node: NodeFacts) -> Iterato
     """Yield what is missing from etcd's installation on a host, other than its certificates."""
     if node.missing_paths and not list_tls_file_faults(node):
         yield PATHS_MISSING.build_finding(node.name, paths=", ".join(node.missing_paths))
+    for network in node.missing_networks:
+        create = OnHost(
+            survey.fleet, node.host, manual.create_network(runtime_of(survey.fleet, node.host).cli, network)
+        )
+        yield NETWORK_MISSING.build_finding(node.name, network=network, create=create)
     if lacks_etcdctl(node):
         yield NO_ETCDCTL.build_finding(node.name)
     if node.other_etcd:

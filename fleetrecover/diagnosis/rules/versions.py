@@ -24,10 +24,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from fleetrecover.cluster.instances import describe_instance, own_container
+from fleetrecover.cluster.supervisors import first_supervisor_of
 from fleetrecover.cluster.versions import (
     NEWEST,
     OLDEST,
     data_version_of_node,
+    find_image_of_version,
     flags_rejected_by_version,
     image_version,
     images_with_misleading_tags,
@@ -36,7 +38,7 @@ from fleetrecover.cluster.versions import (
     oldest_running_version,
 )
 from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis.advice import format_peer_url_update_line, format_ssh_line
+from fleetrecover.diagnosis.advice import format_peer_url_update_line, format_ssh_line, is_rke
 from fleetrecover.diagnosis.data_advice import restore_database_advice, save_and_restore_advice
 from fleetrecover.diagnosis.finding import (
     Finding,
@@ -44,6 +46,7 @@ from fleetrecover.diagnosis.finding import (
     Rule,
     Severity,
 )
+from fleetrecover.diagnosis.suggestions import OnHost, render_advice
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members, lacks_own_member
@@ -418,7 +421,30 @@ def _image_version_finding(
         found=format_version(found),
         written=format_version(written),
         replacement=runtime_of(survey.fleet, node.host).manual_commands.of_version(readers),
+        advice=_replace_container_advice(survey, node, own, find_image_of_version(node, own.image, written)),
     )
+
+
+def _replace_container_advice(survey: Survey, node: NodeFacts, own: Container, image: str) -> str | None:
+    """Return the advice that recreates a container from another image of its host; None if no command does that."""
+    if not image or own.spec is None or first_supervisor_of(node, own) is not None:
+        return None  # a supervisor would bring its own container back
+    if own.forced or own.inside or own.name != own.original_name:
+        return None  # a copy would reset the cluster, lose the data, or undo a run's fence
+    rt = runtime_of(survey.fleet, node.host)
+    create = rt.created_from(own.spec, image)
+    if create is None:
+        return None
+    keep_as = f"{own.name}-{own.id[:12]}"
+    command = OnHost(survey.fleet, node.host, manual.replace_container(rt.manual_commands, own.name, keep_as, create))
+    return render_advice(_RECREATE_ON_RKE if is_rke(survey) else _RECREATE, image=image, command=command)
+
+
+_RECREATE = N_("recreate the container from {image}, which is on that host: `{command}`, then `{recover}`")
+_RECREATE_ON_RKE = N_(
+    "recreate the container from {image}, which is on that host: `{command}`, then `{recover}`. Then correct the "
+    "Kubernetes version in Rancher or in cluster.yml, or the next update brings the other image back"
+)
 
 
 IMAGE_REJECTS_V2 = IMAGE_VERSION.with_wording(

@@ -55,8 +55,7 @@ from fleetrecover.language.message import join_paragraphs
 from fleetrecover.planning.data_loss import assess_recovery_loss, refuse_grown_loss
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.fingerprint import (
-    build_fingerprint_basis,
-    describe_basis_changes,
+    describe_plan_changes,
     fingerprint,
     first_format_fingerprint,
 )
@@ -280,10 +279,7 @@ def refuse_if_cluster_went_back(survey: Survey, later_survey: Survey) -> None:
 
 def refuse_if_plan_changed(survey: Survey, plan: Plan, fresh_survey: Survey, fresh_plan: Plan) -> None:
     """Raise Refused, listing the differences, if the second survey gives a different plan from the confirmed one."""
-    changed = describe_basis_changes(
-        build_fingerprint_basis(survey, plan, by_host=True),
-        build_fingerprint_basis(fresh_survey, fresh_plan, by_host=True),
-    )
+    changed = describe_plan_changes(survey, plan, fresh_survey, fresh_plan)
     if changed:
         raise Refused(
             _(

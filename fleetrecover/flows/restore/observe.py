@@ -61,7 +61,7 @@ from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreInputs, RestorePlan, is_restore_binding
 from fleetrecover.planning.restore.new_hosts import Made, data_and_wal_dirs_by_host
-from fleetrecover.planning.restore.preflight import require_old_cluster_down
+from fleetrecover.planning.restore.preflight import build_missing_etcdutl_error, require_old_cluster_down
 from fleetrecover.records.journal import read_highest_journaled_revision
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of, uses_systemd_unit
@@ -468,8 +468,14 @@ class RestorePlanner:
             if name not in lacking
         }
         tools = dict(provided)
-        for name, tool in self.probe_restore_tools_in_images(survey, asked, there).items():
-            if isinstance(tool, RestoreTool):
+        probed = self.probe_restore_tools_in_images(survey, asked, there)
+        without_etcdutl = {
+            name: tool for name, tool in probed.items() if isinstance(tool, RestoreTool) and not tool.name
+        }
+        for name, tool in probed.items():
+            if name in without_etcdutl:
+                lacking[name] = build_missing_etcdutl_error(survey, without_etcdutl)
+            elif isinstance(tool, RestoreTool):
                 tools[name] = tool
             else:
                 details = format_text("{}: {}", name, tool)
@@ -506,11 +512,10 @@ class RestorePlanner:
             for image in sorted({image for giver, image in image_by_target.values() if giver == host.name}):
                 identity = image_ids_by_host[host.name][image]
                 try:
-                    if identity not in self.tools_by_image_id:
-                        self.tools_by_image_id[identity] = reader.read(
-                            runtime_of(survey.fleet, host).restore_tool(image)
-                        )
-                    found[image] = self.tools_by_image_id[identity]
+                    tool = self.tools_by_image_id.get(identity)
+                    found[image] = tool = tool or reader.read(runtime_of(survey.fleet, host).restore_tool(image))
+                    if not uses_systemd_unit(survey.fleet, host):  # two hosts with one etcd may have other tools
+                        self.tools_by_image_id[identity] = tool
                 except FormatError as error:
                     found[image] = error.message
             return found

@@ -19,8 +19,9 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.cluster.supervisors import is_recreated_by_unit, units_recreating_container
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, join_text
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.planning.plan import Plan
+from fleetrecover.steps.labels import step_display_name
 
 Basis = Mapping[tuple[str, str], object]
 """Values by (node name, subject). The node name is empty for the cluster as a whole."""
@@ -190,6 +191,19 @@ def _describe_step_for_basis(survey: Survey, step: s.Step) -> str:
     return f"{name} on {step.node}"
 
 
+def describe_plan_changes(survey: Survey, plan: Plan, new_survey: Survey, new_plan: Plan) -> tuple[str, ...]:
+    """Describe why a new plan is not the confirmed one; empty if it is. A host that is now in or out explains the steps."""
+    changes = describe_basis_changes(
+        build_fingerprint_basis(survey, plan, by_host=True), build_fingerprint_basis(new_survey, new_plan, by_host=True)
+    )
+    added = [_("{host} can now be added", host=name) for name in plan.left_out if name not in new_plan.left_out]
+    dropped = [_("{host} can no longer be added", host=name) for name in new_plan.left_out if name not in plan.left_out]
+    is_same_way = (plan.remedy, plan.survivor) == (new_plan.remedy, new_plan.survivor)
+    if changes and is_same_way and (added or dropped):
+        return (*added, *dropped)
+    return changes
+
+
 def describe_basis_changes(before: Basis, after: Basis) -> tuple[str, ...]:
     """Describe each difference between two bases, including the steps that were added or dropped."""
     found = []
@@ -207,13 +221,19 @@ def describe_basis_changes(before: Basis, after: Basis) -> tuple[str, ...]:
                 )
             )
     steps = [[value for (__, what), value in side.items() if what.startswith("step ")] for side in (before, after)]
-    gone = [str(step) for step in steps[0] if step not in steps[1]]
-    come = [str(step) for step in steps[1] if step not in steps[0]]
+    gone = [_step_in_words(str(step)) for step in steps[0] if step not in steps[1]]
+    come = [_step_in_words(str(step)) for step in steps[1] if step not in steps[0]]
     found += [_("steps no longer needed: {gone}", gone=join_text(", ", gone))] if gone else []
     found += [_("additional steps: {sources}", sources=join_text(", ", come))] if come else []
     if not found and steps[0] != steps[1]:
         found.append(_("the steps are in another order"))
     return tuple(found)
+
+
+def _step_in_words(described: str) -> str:
+    """Return a step of a basis with its display name in place of its code."""
+    code, __, details = described.partition(" ")
+    return format_text("{} ({})", step_display_name(code), details)
 
 
 def _format_basis_value(value: object) -> str:

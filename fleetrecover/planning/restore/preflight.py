@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from shlex import quote
 
 from fleetrecover.cluster.histories import find_nodes_ahead_of_cluster
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.versions import is_supported
+from fleetrecover.commands.restore import RestoreTool
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding
 from fleetrecover.diagnosis.rules.members import access_denied_finding, leader_without_reads_finding
 from fleetrecover.diagnosis.rules.reachability import unaccounted_voters_finding, unresponsive_finding
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.rules.versions import MANUAL_RECOVERY, SUPPORTED
-from fleetrecover.diagnosis.suggestions import Rerun
+from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, join_text, ngettext, pluralize
+from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 from fleetrecover.planning.restore.inputs import RestoreInputs, has_restore_moved_data, is_from_other_cluster
+from fleetrecover.runtime import manual, uses_systemd_unit
 from fleetrecover.survivor.accounting import find_unaccounted_voters, find_unqueried_quorum
 from fleetrecover.util.text import parse_version_numbers
 
@@ -178,3 +181,30 @@ def _require_compatible_versions(inputs: RestoreInputs) -> None:
             ),
             hint=_("choose a snapshot from before the upgrade, or install the newer image on the nodes"),
         )
+
+
+def build_missing_etcdutl_error(survey: Survey, tools: Mapping[str, RestoreTool]) -> Refused:
+    """Return the error for hosts whose etcd needs `etcdutl` for a restore, and has none. `tools` is by host."""
+    hosts, version = [survey.node(name).host for name in tools], max(tool.version for tool in tools.values())
+    problem = _(
+        "etcd {version} restores a snapshot only with etcdutl, which is missing on {hosts}",
+        version=version,
+        hosts=", ".join(tools),
+    )
+    if not all(uses_systemd_unit(survey.fleet, host) for host in hosts):
+        return Refused.with_nothing_changed(
+            problem, hint=_("give etcd an image that has etcdutl, then run the same command again")
+        )
+    lines: list[str] = []
+    for host in hosts:
+        # sudo cannot ask for a password while the file is the standard input.
+        receive = OnHost(survey.fleet, host, manual.receive_private_file("etcdutl"), as_login=True)
+        install = OnHost(survey.fleet, host, manual.install_program("etcdutl"))
+        lines += [format_text("`{}`", f"{receive} <etcdutl"), format_text("`{}`", install)]
+    hint = _(
+        "put etcdutl from the release archive of etcd {version} into this directory, and install it: {commands}, "
+        "then run the same command again",
+        version=version,
+        commands=join_text(", ", lines),
+    )
+    return Refused.with_nothing_changed(problem, hint=hint)

@@ -372,3 +372,22 @@ def test_a_setting_in_a_config_file_is_not_an_unknown_flag() -> None:
     assert own.spec is not None
     config = EtcdConfig.parse_for_reading(own.spec, "name: etcd1\nenable-v2: true\n")
     assert flags_rejected_by_version(replace(own, config=config), (3, 6)) == ()
+
+
+def advice_for_old_image(images: tuple[str, ...], *flags: str, **more: object) -> str:
+    own = container_with_flags("3.3.10", *flags, **more)
+    one = node(1, log(1, [(2, 20)], voters=(1,)), db=of_version("3.4.0"), containers=(own,), etcd_images=images)
+    return diagnose(survey(one), RecoverOptions()).forbidding_finding.advice
+
+
+def test_an_image_of_the_datas_version_on_the_host_gets_a_command_that_starts_nothing() -> None:
+    advice = advice_for_old_image(("etcd:v3.4.3", "etcd:v3.4.23", "other/etcd:v3.4.30", "etcd:v3.5.16", "etcd:v3.3.10"))
+    assert "docker create --name=etcd " in advice and " etcd:v3.4.23 /usr/local/bin/etcd " in advice
+    assert "docker rename etcd " in advice and "docker rm" not in advice and "`fleetrecover recover`" in advice
+
+
+def test_no_command_recreates_a_container_without_an_image_or_with_a_secret_or_the_force_flag() -> None:
+    in_words = "give etcd1 a container with an image of 3.4 or 3.5"
+    assert advice_for_old_image(("etcd:v3.3.25", "etcd:latest")).startswith(in_words)
+    assert advice_for_old_image(("etcd:v3.4.23",), environment=("ETCD_ROOT_PASSWORD=hunter22",)).startswith(in_words)
+    assert advice_for_old_image(("etcd:v3.4.23",), "--force-new-cluster").startswith(in_words)

@@ -468,6 +468,16 @@ docker info --format '{{json .}}' 2>/dev/null
 has-image: at most 30.0 s, 8388608 bytes, exit codes 0,1,125
 docker inspect --type image reg/etcd:v3
 
+=== etcd_images
+etcd-images: at most 40.0 s, 8388608 bytes, exit codes 0
+docker images --format '{{.Repository}}:{{.Tag}}'
+
+=== missing_networks
+missing-networks: at most 40.0 s, 8388608 bytes, exit codes 0
+docker network ls >/dev/null || exit 1
+[ "$(docker info -f '{{.Swarm.LocalNodeState}}' 2>/dev/null)" != active ] || exit 0
+for name in shop 'it'"'"'s $HOME; a b'; do docker network inspect "$name" >/dev/null 2>&1 || echo "$name"; done
+
 === images
 images: at most 30.0 s, 8388608 bytes, exit codes 0,1,125
 GOMAXPROCS=1 docker inspect --type image sha256:1 sha256:2

@@ -15,7 +15,7 @@ from fleetrecover.flows.recovery.flow import refuse_if_plan_changed
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import build_fingerprint_basis, describe_basis_changes, fingerprint
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.steps import AddMember, BackUpData, KeepElsewhere, StartOriginal, Step
+from fleetrecover.steps import AddMember, BackUpData, Fence, Join, KeepElsewhere, StartOriginal, Step
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish, planned
 from tests.planning.builders import (
@@ -23,6 +23,7 @@ from tests.planning.builders import (
     RECREATING_UNIT,
     degraded_fleet,
     plan_for_fleet,
+    plan_for_survey,
     with_node,
     with_units,
 )
@@ -157,7 +158,7 @@ def test_the_learner_flag_and_the_work_directory_are_part_of_the_fingerprint() -
     add = next(step for step in plan.steps if isinstance(step, AddMember))
     other = altered(plan, add, replace(add, learner=False))
     assert (
-        "additional steps: AddMember of n2 as a voter"
+        f"additional steps: {AddMember.words} (of n2 as a voter"
         in describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, other))[-1]
     )
     keep = next(step for step in plan.steps if isinstance(step, BackUpData))
@@ -185,7 +186,7 @@ def test_a_joiners_container_may_come_and_go_during_the_prompt_only_if_its_unit_
     fleet.nodes[1].container = None
     absent = fleet.survey(), planned(fleet, RecoverOptions())[1]
     for agreed, fresh in ((present, absent), (absent, present)):
-        with nullcontext() if unit.remakes else pytest.raises(Refused, match="Fence on n2"):
+        with nullcontext() if unit.remakes else pytest.raises(Refused, match=rf"{Fence.words} \(on n2\)"):
             refuse_if_plan_changed(*agreed, *fresh)
 
 
@@ -234,11 +235,21 @@ def test_only_the_facts_that_differ_are_reported() -> None:
     )
 
 
+def test_a_host_whose_obstacle_comes_or_goes_during_the_prompt_is_named_instead_of_its_steps() -> None:
+    able = FakeFleet.broken(3, wiped=2).survey()
+    unable = with_node(able, "n3", missing_networks=("shop",))
+    without, whole = ((each, plan_for_survey(each)) for each in (unable, able))
+    with pytest.raises(Refused, match="reviewed the plan: n3 can now be added; nothing was changed"):
+        refuse_if_plan_changed(*without, *whole)
+    with pytest.raises(Refused, match="reviewed the plan: n3 can no longer be added; nothing was changed"):
+        refuse_if_plan_changed(*whole, *without)
+
+
 def test_removed_and_added_steps_are_reported_separately() -> None:
     before, after = ({("", "step   1"): "Fence on n1", ("", "step   2"): f"Join on {name}"} for name in ("n2", "n3"))
     assert describe_basis_changes(before, after) == (
-        "steps no longer needed: Join on n2",
-        "additional steps: Join on n3",
+        f"steps no longer needed: {Join.words} (on n2)",
+        f"additional steps: {Join.words} (on n3)",
     )
 
 
