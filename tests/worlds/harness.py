@@ -491,10 +491,11 @@ def _undo(world: World, command: Command, answer: Answer) -> None:
     answer.is_available, answer.lowered_revision = done.is_available, done.lowered_revision
 
 
-def _restore(world: World, _command: Command, answer: Answer) -> None:
+def _restore(world: World, command: Command, answer: Answer) -> None:
     flow, world.offers_undo = fleetrecover.flows.restore.flow, True
     env = flow.RestoreEnvironment(world.fleet, world, QUIET, lambda *_: None, sleep=_no_sleep, clock=lambda: 0.0)
-    answer.message = flow.restore_snapshot(env, flow.RestoreOptions("nightly", replace_living=True)).outcome
+    options = flow.RestoreOptions("nightly", command.dead, replace_living=True)
+    answer.message = flow.restore_snapshot(env, options).outcome
 
 
 def _step(world: World, command: Command, answer: Answer) -> None:

@@ -5,8 +5,8 @@ Run it before and after a change that must not alter behaviour, and compare the 
     python -m tests.worlds.replay /tmp/before --worlds 5000
     python -m tests.worlds.replay /tmp/after --worlds 5000 && diff -r /tmp/before /tmp/after
 
-Each file holds 50 scenarios with one outage, and 2 with several outages and manual changes in between. A shorter run writes
-the first files of a longer one.
+Each file holds 50 scenarios with one outage, a restore and its undo for each, and 2 scenarios with several outages and manual
+changes in between. A shorter run writes the first files of a longer one.
 """
 
 import argparse
@@ -15,10 +15,17 @@ import sys
 from functools import partial
 from multiprocessing import Pool
 from pathlib import Path
+from unittest import mock
 
+from fleetrecover.apply.driver import Driver
+from fleetrecover.util.run_names import LAST
 from tests.worlds.decisions import decided, values
-from tests.worlds.harness import Clock, exchanged, recorded
+from tests.worlds.harness import Clock, Command, exchanged, recorded, type_in
 from tests.worlds.manual_changes import live_with_people, renaming
+from tests.worlds.outages import draw
+from tests.worlds.step_effects import Hands
+from tests.worlds.test_backing_out import FAULTS, broken_cluster
+from tests.worlds.world import Hazard
 
 WORLDS_PER_FILE = 50
 LIVES_PER_FILE = 2
@@ -40,12 +47,34 @@ def answer_lines(answer):
         yield from (f"  check {each.name} {each.ok}: {each.detail} {each.hint}" for each in answer.verification.checks)
 
 
+def restore_lines(seed):
+    """Restore a drawn world, or a cluster with a known fault. Disturb that run, repeat it, and undo it."""
+    Clock.count = 0
+    if seed % 2:
+        world = broken_cluster(list(FAULTS)[seed // 2 % len(FAULTS)])
+    else:
+        world = draw(f"restore {seed}").world
+        world.snapshot = next((host.disk for host in world.hosts if host.disk and host.disk.sound), None)
+    if world.snapshot is None:
+        return
+    kind = ("interrupt", "fail", "break")[seed % 3]
+    world.hazard = Hazard(1 + seed % 47, kind, world.hosts[seed // 3 % len(world.hosts)].name)
+    restore = Command("restore", frozenset(host.name for host in world.hosts if not host.reachable))
+    yield f"== restore {seed}"
+    for command in (restore, restore, Command("undo", run=LAST, keep_revision=True)):
+        with mock.patch.object(Hands, "run_stage", autospec=True, side_effect=Driver.run_stage) as run_stage:
+            yield from answer_lines(type_in(world, command))
+        yield from (f"  stage {call.args[1].name} {values(call.args[1:])}" for call in run_stage.call_args_list)
+
+
 def write_file(directory, number):
     lines = []
     for seed in range(number * WORLDS_PER_FILE, (number + 1) * WORLDS_PER_FILE):
         with recorded() as answers:
             lines.append(decided(f"replay {seed}"))
         lines += [line for answer in answers for line in answer_lines(answer)]
+        with exchanged():
+            lines += restore_lines(seed)
     for seed in range(number * LIVES_PER_FILE, (number + 1) * LIVES_PER_FILE):
         Clock.count = 0
         with exchanged(), renaming(), recorded() as answers:
