@@ -122,9 +122,10 @@ def miss_a_write(lab, *hosts):
     """Make members take an entry for applied, as after a crash of etcd 3.5.0 to 3.5.2."""
     for host in hosts:
         lab.shell(host, "docker stop etcd")
-    lab.wait_healthy([host.name for host in lab.hosts if host.name not in hosts])
-    lab.client().put("/missed", "write", host="etcd1")
-    index = int(request(lab, "etcd1", "maintenance/status", {})["raftIndex"])
+    others = [host.name for host in lab.hosts if host.name not in hosts]
+    lab.wait_healthy(others)
+    lab.client().put("/missed", "write", host=others[0])
+    index = int(request(lab, others[0], "maintenance/status", {})["raftIndex"])
     for host in hosts:
         with lab.host(host).path("/var/lib/etcd/member/snap/db").open("r+b") as file:
             for found in re.finditer(b"consistent_index", file.read()):

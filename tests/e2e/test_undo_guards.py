@@ -5,10 +5,12 @@ import shlex
 
 import pytest
 
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.units import block_unit_start
 from fleetrecover.lab import systemd
 from tests.e2e.advice import quoted
 from tests.e2e.conditions import etcd_exits
-from tests.e2e.faults import killed, killed_in_0_11_0
+from tests.e2e.faults import killed
 from tests.e2e.outages import miss_a_write
 from tests.e2e.snapshots import content, destroy, restored, saved
 from tests.harness.faulty import Point
@@ -66,7 +68,11 @@ def test_recover_unblocks_the_unit_that_an_idle_undo_has_blocked_and_restarts_no
     try:
         manage(lab, MAKES)
         restore_older_snapshot(lab, tool)
-        killed_in_0_11_0(lab, Point("HoldUnit", "etcd1", "hold-unit"), "undo", "--last")
+        # As 0.11.0 leaves a leader that waits for its turn. On a single host it sends the block and the stop together.
+        [run_dir] = lab.host("etcd1").path("/var/lib/etcd.fleetrecover").glob("r2*")
+        (run_dir / "undoing").touch()
+        block = block_unit_start(RunPaths("/var/lib/etcd.fleetrecover", run_dir.name), "etcd.service")
+        lab.shell("etcd1", block.command.script)
         written, process = lab.client().fill("/since/", 20), lab.shell("etcd1", "docker inspect -f {{.State.Pid}} etcd")
         diagnosed = tool.run("diagnose")
         assert "will cancel the interrupted undo" in " ".join(diagnosed.out.split()), diagnosed.out
