@@ -42,9 +42,13 @@ class OpenRun(ActionStep):
 
 
 def _closing_actions(step: Step, rt: Runtime) -> tuple[Action, ...]:
-    """Return what is due before a run is closed. A unit that starts a container settles its dependents at its release."""
-    dependents = (units.settle_dependent_units(),) if rt.name == "systemd" else ()
-    return (*reunite_wal_actions(step, rt), *dependents)
+    """Return what is due before a run is closed."""
+    return (*reunite_wal_actions(step, rt), *_settle_dependents_actions(rt))
+
+
+def _settle_dependents_actions(rt: Runtime) -> tuple[Action, ...]:
+    """Start what systemd has stopped along with a service. A unit that starts a container does so at its release."""
+    return (units.settle_dependent_units(),) if rt.name == "systemd" else ()
 
 
 @dataclass(frozen=True)
@@ -190,7 +194,7 @@ class CancelUndo(Step):
     def closing_actions(self, rt: Runtime) -> tuple[Action, ...]:
         """Return what follows the start of the dependents. The mark goes last, so that an interrupted step is planned again."""
         releases = (rt.release_unit(self.earlier, unit, "", remakes=False) for unit in self.units)
-        return (*releases, actions.remove_undo_mark(self.earlier))
+        return (*releases, *_settle_dependents_actions(rt), actions.remove_undo_mark(self.earlier))
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("cancel the undo of run {run}, and start the dependents that it has stopped", run=self.earlier.run)

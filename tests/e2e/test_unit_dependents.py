@@ -2,6 +2,7 @@
 
 import pytest
 
+from fleetrecover.commands.units import DEPENDENTS
 from fleetrecover.lab import systemd
 from fleetrecover.lab.system import wait_until
 from tests.e2e.outages import lose_two_at_rest
@@ -62,6 +63,21 @@ def test_a_restore_and_its_undo_start_the_units_again(fleet):
     try:
         assert_runs_and_starts_them(lab, tool, "etcd1", "snapshot", "restore", "past", "--replace-living")
         assert_runs_and_starts_them(lab, tool, "etcd1", "undo", "--last")
+    finally:
+        remove_units(lab, "etcd1")
+
+
+def test_the_cancellation_of_an_undo_starts_the_units_that_it_has_recorded(fleet):
+    lab, tool = fleet(1, "3.5.30", runtime="systemd")
+    saved(tool, "past")
+    add_units(lab, "etcd1")
+    try:
+        assert_runs_and_starts_them(lab, tool, "etcd1", "snapshot", "restore", "past", "--replace-living")
+        # systemd stops the dependents before etcd, which serves on if its stop is cancelled.
+        lab.shell("etcd1", "cd /var/lib/etcd.fleetrecover/r2*/ && echo raise >undoing")
+        lab.shell("etcd1", f"{DEPENDENTS}\nrecord_dependents etcd.service")
+        on_units(lab, "etcd1", "stop", ACTIVE)
+        assert_runs_and_starts_them(lab, tool, "etcd1", "recover")
     finally:
         remove_units(lab, "etcd1")
 
