@@ -29,8 +29,9 @@ class Hands(Driver):
 
     @property
     def world(self) -> World:
-        assert isinstance(self.transport, World)
-        return self.transport
+        world = getattr(self.transport, "inner", self.transport)  # a restore hides the hosts that it has left out
+        assert isinstance(world, World)
+        return world
 
     def call_step_handler(self, step: s.Step) -> str | None:
         """Do a step, effect by effect."""
