@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from dataclasses import replace
 from typing import Protocol
 
@@ -43,12 +43,7 @@ class Starter(Protocol):
 
 
 def await_and_check_kubernetes(
-    env: Environment,
-    last_survey: Survey,
-    clock: Callable[[], float],
-    kubelets: KubeletRestarts,
-    *,
-    starter: Starter | None = None,
+    env: Environment, last_survey: Survey, kubelets: KubeletRestarts, *, starter: Starter | None = None
 ) -> KubernetesHealth:
     """Wait for the API servers that are starting, and judge all of them. Ctrl-C ends only the wait."""
     seen = {
@@ -57,12 +52,12 @@ def await_and_check_kubernetes(
         if node.api_server or k3s_or_rke2_server_of(last_survey, node) is not None
     }
     try:
-        in_time = wait_for_servers_ready(last_survey, env.transport, env.sleep, clock)
-        _await_api_servers(env, last_survey, clock, starter, seen)
+        in_time = wait_for_servers_ready(last_survey, env.transport, env.sleep, env.clock)
+        _await_api_servers(env, last_survey, starter, seen)
         delayed = [name for name in kubelets.spared if name in seen and API_SERVER in seen[name].delayed.by_kubelet]
         if delayed:
-            _await_back_off(env, last_survey, clock, delayed)
-            _await_api_servers(env, last_survey, clock, None, seen)
+            _await_back_off(env, last_survey, delayed)
+            _await_api_servers(env, last_survey, None, seen)
         plane = query_control_plane(last_survey, env.transport)
     except KeyboardInterrupt:  # the run has made its changes, and its result must still be recorded and shown
         in_time, plane = True, ControlPlane(seen)
@@ -71,7 +66,7 @@ def await_and_check_kubernetes(
     return replace(health, spared_kubelets=spared)
 
 
-def _await_back_off(env: Environment, survey: Survey, clock: Callable[[], float], names: list[str]) -> None:
+def _await_back_off(env: Environment, survey: Survey, names: list[str]) -> None:
     """Wait until the kubelets on these hosts, which may not be restarted, have started their API servers once more."""
     probe = list_pod_containers(API_SERVER)
 
@@ -80,19 +75,17 @@ def _await_back_off(env: Environment, survey: Survey, clock: Callable[[], float]
         return {name: each for name, each in found.items() if isinstance(each, PodContainers)}
 
     limit = limits.KUBELET_BACK_OFF + limits.SLOW_POD
-    deadline = clock() + limit
+    deadline = env.clock() + limit
     pending = list_containers(names)
     with report_api_server_wait(env.transport, list(pending), limit):
-        while pending and clock() < deadline:
+        while pending and env.clock() < deadline:
             env.sleep(limits.POLL)
             for name, containers in list_containers(pending).items():
                 if containers.has_started_since(pending[name]):
                     del pending[name]
 
 
-def _await_api_servers(
-    env: Environment, survey: Survey, clock: Callable[[], float], starter: Starter | None, seen: dict[str, ApiServer]
-) -> None:
+def _await_api_servers(env: Environment, survey: Survey, starter: Starter | None, seen: dict[str, ApiServer]) -> None:
     """Wait while an API server beside a healthy member is starting, and keep each one's latest state in `seen`.
 
     A component that was started during the outage can give up just after it, so the wait also ends such a delay.
@@ -101,7 +94,7 @@ def _await_api_servers(
         node.host for node in survey.healthy_nodes if node.api_server and k3s_or_rke2_server_of(survey, node) is None
     ]
     limit = limits.API_SERVER * survey.fleet.ssh.timeout_factor
-    deadline = clock() + limit
+    deadline = env.clock() + limit
     sightings: Counter[str] = Counter()
 
     def poll_pending_hosts() -> list[str]:
@@ -120,7 +113,7 @@ def _await_api_servers(
 
     pending = poll_pending_hosts() if hosts else []
     with report_api_server_wait(env.transport, pending, limit):
-        while pending and clock() < deadline:
+        while pending and env.clock() < deadline:
             env.sleep(limits.POLL)
             pending = poll_pending_hosts()
 

@@ -19,9 +19,9 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import UTC, datetime, timedelta
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Generic, TypeVar
 
 from fleetrecover import limits
 from fleetrecover.apply.events import Events
@@ -55,24 +55,16 @@ CHANGED = _("the cluster changed while you reviewed the plan; nothing was change
 """The error message for a second survey that differs from the first."""
 
 
-class Environment(Protocol):
-    """The dependencies of every flow."""
+@dataclass(frozen=True)
+class Environment:
+    """The dependencies of every flow. Each flow adds its own `confirm`, which raises unless the operator agrees."""
 
-    @property
-    def fleet(self) -> Fleet:
-        """The inventory."""
-        ...
-
-    @property
-    def transport(self) -> Transport: ...
-
-    @property
-    def events(self) -> Events: ...
-
-    @property
-    def sleep(self) -> Callable[[float], None]:
-        """The sleep function; its argument is in seconds."""
-        ...
+    fleet: Fleet
+    transport: Transport
+    events: Events
+    _: KW_ONLY
+    sleep: Callable[[float], None] = time.sleep
+    clock: Callable[[], float] = time.monotonic
 
 
 @dataclass(frozen=True)

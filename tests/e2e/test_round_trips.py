@@ -40,7 +40,7 @@ def test_a_reseed_stays_within_its_round_trip_budget(
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     inventory = load_fleet(lab.inventory)
     with in_series(monkeypatch) as row, closing(open_transport(inventory)) as transport:
-        means = RecoverEnvironment(inventory, Counting(transport), Quiet(), lambda *_: None, pause)  # type: ignore[arg-type]
+        means = RecoverEnvironment(inventory, Counting(transport), Quiet(), lambda *_: None, sleep=pause)  # type: ignore[arg-type]
         report = recover(means, RecoverOptions(method="reseed", keep_revision=keep))
     assert report.outcome == "recovered"
     waited = [each for each, _ in groupby(row.named)]

@@ -71,7 +71,7 @@ from fleetrecover.flows.recovery.refusal import (
 )
 from fleetrecover.flows.rke_sources import download_latest_attachments
 from fleetrecover.flows.salvage import check_files_and_compare_hashes
-from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
+from fleetrecover.flows.session import Environment, generate_run_id, raise_held_if_run_is_active
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.plan import Plan
@@ -97,24 +97,19 @@ Confirm = Callable[[Survey, Diagnosis, Plan], None]
 
 
 @dataclass(frozen=True)
-class RecoverEnvironment:
+class RecoverEnvironment(Environment):
     """The dependencies of a recovery.
 
-    `confirm` raises unless the operator agrees, and `unasked` means that it does not prompt. `cache` caches reads
-    between surveys. `ask_etcd_password` is called if etcd needs a user, and raises to start over as that user.
+    `unasked` means that `confirm` does not prompt. `cache` caches reads between surveys. `ask_etcd_password` is called if
+    etcd needs a user, and raises to start over as that user.
     """
 
-    fleet: Fleet
-    transport: Transport
-    events: Events
     confirm: Confirm
-    sleep: Callable[[float], None] = time.sleep
-    clock: Callable[[], float] = time.monotonic
+    _: KW_ONLY
     command: str = "recover"
     cache: ReadCache = field(default_factory=ReadCache)
     unasked: bool = False
     links: dict[str, Link] = field(default_factory=dict)  # by survivor; measured once, so that the plan stays the same
-    _: KW_ONLY
     ask_etcd_password: Callable[[], None] = lambda: None
 
 

@@ -492,7 +492,7 @@ class RecoveryRun:
         kubernetes = KubernetesHealth()
         if not self.options.undoes:  # an undo has stopped the API servers, and starts them afterwards
             kubernetes = await_and_check_kubernetes(
-                self.env, latest_survey, self.env.clock, self.handle.kubelets, starter=self._control_plane
+                self.env, latest_survey, self.handle.kubelets, starter=self._control_plane
             )
         delayed = {**self._control_plane.failed, **kubernetes.delayed}
         has_own_advice = {*kubernetes.failed_kubelets, *kubernetes.spared_kubelets}

@@ -29,9 +29,9 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.errors import FleetRecoverError, Refused, RemoteError
 from fleetrecover.etcd.wal import build_commit_advance_record
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.flows.session import lock_nodes, open_run_journal
+from fleetrecover.flows.session import Environment, lock_nodes, open_run_journal
 from fleetrecover.language import _
-from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.model import Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.survey.wal import read_remote_log
 
@@ -47,16 +47,6 @@ class Trial:
     hash: int | None = None
     compact_revision: int | None = None
     error: str | None = None
-
-
-@dataclass(frozen=True)
-class _LockEnvironment:
-    """The dependencies of `lock_nodes`."""
-
-    fleet: Fleet
-    transport: Transport
-    events: Events
-    sleep: Callable[[float], None]
 
 
 def list_trial_candidates(survey: Survey, diagnosis: Diagnosis) -> list[NodeFacts]:
@@ -94,7 +84,7 @@ def trial_boot_candidates(
     run, cluster = TRIAL_PREFIX + secrets.token_hex(4), survey.fleet.cluster
     begun = {"candidates": [node.name for node in chosen]}
     with (
-        lock_nodes(_LockEnvironment(survey.fleet, transport, events, sleep), chosen, run) as held,
+        lock_nodes(Environment(survey.fleet, transport, events, sleep=sleep), chosen, run) as held,
         open_run_journal(cluster, run, "diagnose --trial", begun) as journal,
     ):
         driver = Driver(survey, transport, held.token, journal, events, sleep, handlers=RECOVER)

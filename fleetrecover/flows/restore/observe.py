@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import posixpath
-import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
@@ -14,7 +13,6 @@ from typing import Any
 from fleetrecover import __version__
 from fleetrecover.apply.actions import read_like_certificates
 from fleetrecover.apply.distributions import predict_restore_tools
-from fleetrecover.apply.events import Events
 from fleetrecover.cluster.authentication import describe_missing_root_role
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments
@@ -54,10 +52,9 @@ from fleetrecover.flows.new_hosts import (
 from fleetrecover.flows.restore.hand_over import find_state_without_hosts, refuse_hosts_unknown_to_rke
 from fleetrecover.flows.rke_sources import read_snapshot_attachments
 from fleetrecover.flows.salvage import check_unresponsive_for_damage, describe_writes_after_snapshot
-from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
+from fleetrecover.flows.session import Environment, generate_run_id, raise_held_if_run_is_active
 from fleetrecover.inventory.rke_state import has_encryption_key
 from fleetrecover.language import _, format_text
-from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreInputs, RestorePlan, is_restore_binding
 from fleetrecover.planning.restore.new_hosts import Made, data_and_wal_dirs_by_host
@@ -93,16 +90,9 @@ _RKE_RESTORES_AGAIN = _(
 
 
 @dataclass(frozen=True)
-class RestoreEnvironment:
-    """The dependencies of a restore. `confirm` raises unless the operator agrees."""
-
-    fleet: Fleet
-    transport: Transport
-    events: Events
+class RestoreEnvironment(Environment):
     confirm: Callable[[Survey, RestorePlan], None]
     progress: Progress = ignore_progress
-    sleep: Callable[[float], None] = time.sleep
-    clock: Callable[[], float] = time.monotonic
     _: KW_ONLY
     prefetcher: Prefetcher = field(default_factory=Prefetcher)  # may hold a survey that has begun
 

@@ -242,7 +242,7 @@ class RestoreRun:
         remaining = self._prepare_remaining_work(survey, latest_survey, plan)
         schedules = query_missing_schedules(self.env, latest_survey) if closed else ""
         kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
-        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.env.clock, self.handle.kubelets)
+        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.handle.kubelets)
         later_runs = map(describe_continuation_run, self._left_out.later_runs)
         return RestoreReport(
             run=plan.run,
@@ -447,8 +447,8 @@ class RestoreRun:
             self._left_out.transport_without_failed(),
             restore_env.events,
             _refuse_any_confirmation,
-            restore_env.sleep,
-            restore_env.clock,
+            sleep=restore_env.sleep,
+            clock=restore_env.clock,
         )
         options = self._left_out.options_with_failed_hosts(
             RecoverOptions(frozenset(plan.left_out) - set(plan.hosts_unable_to_join), is_lossless=True)

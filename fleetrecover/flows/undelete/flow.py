@@ -20,7 +20,6 @@ from fleetrecover.apply.controllers import (
 )
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.events import Events
 from fleetrecover.apply.undelete import (
     KeyWriter,
     await_claims_and_list_unbound,
@@ -38,6 +37,7 @@ from fleetrecover.flows.history import HistoryReader, OpenHistory, open_history_
 from fleetrecover.flows.lost_writes import open_backup_history
 from fleetrecover.flows.session import (
     CHANGED,
+    Environment,
     Flow,
     NothingToDo,
     Observation,
@@ -66,7 +66,7 @@ from fleetrecover.history.undelete.rules import Obstacle
 from fleetrecover.kubernetes.losses import REGISTRY, Losses
 from fleetrecover.kubernetes.objects import NAMESPACES, is_encrypted
 from fleetrecover.language import _, format_text, join_text, pluralize
-from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.model import Host
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.kubernetes import parse_encryption_key_name
@@ -115,15 +115,9 @@ class UndeleteReport:
 
 
 @dataclass(frozen=True)
-class UndeleteEnvironment:
-    """The dependencies of `undelete`. `confirm` raises unless the operator agrees."""
-
-    fleet: Fleet
-    transport: Transport
-    events: Events
+class UndeleteEnvironment(Environment):
     confirm: Callable[[UndeleteReport], None]
     progress: Progress = ignore_progress
-    sleep: Callable[[float], None] = time.sleep
 
 
 def undelete_keys(env: UndeleteEnvironment, options: UndeleteOptions) -> UndeleteReport:

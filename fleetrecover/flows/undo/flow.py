@@ -5,7 +5,6 @@ It uses the loop in `session.py`, and can be interrupted and repeated. `cleanup.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field, replace
@@ -14,7 +13,6 @@ from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import UNDO
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.runs import find_run_id_on_nodes, run_by_id, run_paths
@@ -53,7 +51,7 @@ from fleetrecover.flows.session import (
 from fleetrecover.flows.undo.revision import may_have_served, raise_revision_for_undo
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, join_text
-from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.model import Host
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
@@ -82,15 +80,10 @@ SLACK = 1000
 
 
 @dataclass(frozen=True)
-class UndoEnvironment:
-    """The dependencies of undo and clean. `confirm` shows the plan, and raises unless the operator agrees."""
+class UndoEnvironment(Environment):
+    """The dependencies of undo and clean."""
 
-    fleet: Fleet
-    transport: Transport
-    events: Events
     confirm: Callable[[Survey, u.UndoPlan | CleanPlan], None]
-    sleep: Callable[[float], None] = time.sleep
-    clock: Callable[[], float] = time.monotonic
 
 
 @dataclass(frozen=True)
@@ -255,7 +248,9 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         outcomes += driver.outcomes
         if failed:
             return join_host_messages({name: error.message for name, error in failed.items()})
-        recovery = RecoverEnvironment(env.fleet, env.transport, env.events, _refuse_prompt, env.sleep, env.clock)
+        recovery = RecoverEnvironment(
+            env.fleet, env.transport, env.events, _refuse_prompt, sleep=env.sleep, clock=env.clock
+        )
         try:
             self.verification = raise_revision_for_undo(recovery, plan.run, handle, outcomes)
         except (Refused, Undetermined, InputError, StoppedPartWay, CheckFailed) as error:
@@ -508,7 +503,7 @@ def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport, h
     for __ in range(int(timeout / limits.POLL)):
         survey = take_survey(env.fleet, env.transport, logs=False)
         if survey.healthy_nodes:
-            kubernetes = await_and_check_kubernetes(env, survey, env.clock, handle.kubelets)
+            kubernetes = await_and_check_kubernetes(env, survey, handle.kubelets)
             return replace(report, is_available=True, kubernetes=kubernetes)
         running = [node for node in survey.nodes if node.running_containers]
         if (not plan.was_available and len(running) < quorum(len(survey.nodes))) or env.clock() > deadline:

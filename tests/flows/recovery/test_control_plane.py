@@ -140,8 +140,8 @@ class Ending:
         self.now += seconds
 
     def wait(self):
-        env = SimpleNamespace(transport=self.transport, sleep=self.sleep)
-        return await_and_check_kubernetes(env, self.survey, lambda: self.now, self.kubelets, starter=self.starter)
+        env = SimpleNamespace(transport=self.transport, sleep=self.sleep, clock=lambda: self.now)
+        return await_and_check_kubernetes(env, self.survey, self.kubelets, starter=self.starter)
 
     @property
     def starts(self):

@@ -80,7 +80,7 @@ def await_leader(monkeypatch, *, running, was_available, elected_at=float("inf")
 
     monkeypatch.setattr(flow, "take_survey", take_survey)
     monkeypatch.setattr(flow, "await_and_check_kubernetes", lambda *_: None)
-    env = flow.UndoEnvironment(None, None, None, None, sleep, lambda: time.now)
+    env = flow.UndoEnvironment(None, None, None, None, sleep=sleep, clock=lambda: time.now)
     report = flow._await_cluster(
         env,
         plan_on("etcd1", was_available=was_available),
