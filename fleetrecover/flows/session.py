@@ -24,6 +24,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, TypeVar
 
 from fleetrecover import limits
+from fleetrecover.apply.driver import Driver, Handlers
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.apply.lease import NodeLease, build_lock_holder
@@ -91,6 +92,21 @@ class RunHandle:
     journal: Journal
     token: str
     kubelets: KubeletRestarts = field(default_factory=KubeletRestarts)
+
+    def build_driver(self, env: Environment, survey: Survey, handlers: Handlers, **options: Any) -> Driver:
+        """Return a driver for the plan that was made from this survey. `options` are further fields of the driver."""
+        return Driver(
+            survey=survey,
+            transport=env.transport,
+            token=self.token,
+            journal=self.journal,
+            events=env.events,
+            sleep=env.sleep,
+            clock=env.clock,
+            handlers=handlers,
+            kubelets=self.kubelets,
+            **options,
+        )
 
 
 class Flow(ABC, Generic[P, R]):

@@ -18,7 +18,7 @@ from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, Survey
 from fleetrecover.flows import leave_out, session
-from fleetrecover.flows.recovery import observe, run as recover_run, single_step
+from fleetrecover.flows.recovery import observe, run as recover_run
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.model import Command, Fleet, Host, Result, SshSettings
 from fleetrecover.records.results import StepResult
@@ -156,8 +156,7 @@ def scenario(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callab
             run_step=made.run_step,
             run_stage=lambda stage: [made.run_step(each) for each in stage.steps] and {},
         )
-        monkeypatch.setattr(single_step, "Driver", driver)
-        monkeypatch.setattr(recover_run, "Driver", driver)
+        monkeypatch.setattr(session, "Driver", driver)
         monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
         return made
 

@@ -15,7 +15,7 @@ from fleetrecover.flows import session
 from fleetrecover.flows.recovery import flow as recover_flow
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.run import RecoveryRun
-from fleetrecover.flows.restore import flow as restore, run as restore_run
+from fleetrecover.flows.restore import flow as restore
 from fleetrecover.flows.undo.cleanup import delete_run_backups
 from fleetrecover.flows.undo.flow import undo_run
 from fleetrecover.steps.labels import list_step_classes
@@ -88,7 +88,6 @@ def in_a_restore(monkeypatch, kind):
     planner = SimpleNamespace(survey_and_plan=lambda *_: (world.survey(), plan), file=None)
     monkeypatch.setattr(restore, "RestorePlanner", lambda *_: planner)
     monkeypatch.setattr(restore, "stages_document", lambda *_: {})
-    monkeypatch.setattr(restore_run, "Driver", Hands)
     return world, lambda world: restore.restore_snapshot(SimpleNamespace(**vars(env(world)), progress=None), None)
 
 

@@ -286,14 +286,12 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     },  # a world has no keys
     fleetrecover.flows.recovery.run: {
         "take_survey": survey_of,
-        "Driver": Hands,
         "mark_snapshots_ahead_of_recovery": nothing,  # a world has no snapshots
         "query_missing_schedules": lambda *_: "",
         "compute_survivor_choice_losses": lambda *_: None,
     },
     fleetrecover.flows.recovery.replan: {"generate_run_id": Clock.new_run},
     fleetrecover.flows.recovery.single_step: {
-        "Driver": Hands,
         "collect_survivor_leased_keys": lambda plan, *_: plan,
         **dict.fromkeys(("diagnosis_document", "plan_document"), nothing),
     },
@@ -307,7 +305,6 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.restore.observe.RestorePlanner: restore_effects.PLANNER,
     fleetrecover.flows.restore.run: {
         "take_survey": survey_of,
-        "Driver": Hands,
         "query_missing_schedules": lambda *_: "",
     },
     fleetrecover.flows.restore.run.RestoreRun: dict.fromkeys(
@@ -315,7 +312,6 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     ),
     fleetrecover.flows.undo.flow: {
         **_IN_UNDO,
-        "Driver": Hands,
         "compute_undo_losses": lambda *_: None,
         "read_backup_leased_keys": lambda *_: None,
         "release_marks_of_undone_restore": nothing,
@@ -332,6 +328,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.salvage: {"collect_member_hashes": hashes_of},
     fleetrecover.flows.session: {
         "lock_nodes": held,
+        "Driver": Hands,
         "Journal": NoJournal,
         "take_survey": survey_of,
         "probe_which_members_commit": as_surveyed,

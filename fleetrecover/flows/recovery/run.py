@@ -291,19 +291,8 @@ class RecoveryRun:
         return driver
 
     def _build_driver(self, survey: Survey) -> Driver:
-        driver = Driver(
-            survey=survey,
-            transport=self.env.transport,
-            token=self.handle.token,
-            journal=self.handle.journal,
-            events=self.env.events,
-            sleep=self.env.sleep,
-            clock=self.env.clock,
-            outcomes=self.outcomes,
-            handlers={**RECOVER, AssemblePair: assemble_database_and_wal},
-            cache=self.env.cache,
-            kubelets=self.handle.kubelets,
-        )
+        handlers = {**RECOVER, AssemblePair: assemble_database_and_wal}
+        driver = self.handle.build_driver(self.env, survey, handlers, outcomes=self.outcomes, cache=self.env.cache)
         driver.is_expendable = lambda host: self._can_continue_without({host, *driver.lost})
         return driver
 

@@ -12,7 +12,6 @@ from shlex import quote
 from typing import Any
 
 from fleetrecover import steps as s
-from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import SINGLE_STEP
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import list_runs
@@ -161,18 +160,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         chosen, _ = find_ready_task_steps(seen.plan[1], self.task, self.host)
         # Block the units first and on their own: only a later survey is sure to see stable containers.
         chosen = tuple(step for step in chosen if isinstance(step, s.HoldUnit)) or chosen
-        env = self.env
-        driver = Driver(
-            survey=seen.survey,
-            transport=env.transport,
-            token=handle.token,
-            journal=handle.journal,
-            events=env.events,
-            sleep=env.sleep,
-            clock=env.clock,
-            handlers=SINGLE_STEP,
-            cache=env.cache,
-        )
+        driver = handle.build_driver(self.env, seen.survey, SINGLE_STEP, cache=self.env.cache)
         return tuple(driver.run_step(step) for step in chosen)
 
     def build_end_record(self, result: tuple[StepResult, ...]) -> Mapping[str, Any]:

@@ -29,7 +29,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.errors import FleetRecoverError, Refused, RemoteError
 from fleetrecover.etcd.wal import build_commit_advance_record
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.flows.session import Environment, lock_nodes, open_run_journal
+from fleetrecover.flows.session import Environment, RunHandle, lock_nodes, open_run_journal
 from fleetrecover.language import _
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import fan_out
@@ -83,11 +83,12 @@ def trial_boot_candidates(
     upload_missing_binaries(survey, transport, events, chosen)
     run, cluster = TRIAL_PREFIX + secrets.token_hex(4), survey.fleet.cluster
     begun = {"candidates": [node.name for node in chosen]}
+    env = Environment(survey.fleet, transport, events, sleep=sleep)
     with (
-        lock_nodes(Environment(survey.fleet, transport, events, sleep=sleep), chosen, run) as held,
+        lock_nodes(env, chosen, run) as held,
         open_run_journal(cluster, run, "diagnose --trial", begun) as journal,
     ):
-        driver = Driver(survey, transport, held.token, journal, events, sleep, handlers=RECOVER)
+        driver = RunHandle(journal, held.token).build_driver(env, survey, RECOVER)
 
         def try_host(host: Host) -> Trial:
             node = survey.node(host.name)

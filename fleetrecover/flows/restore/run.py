@@ -187,19 +187,9 @@ class RestoreRun:
         file = self.planner.file.path if self.planner.file is not None else None
         auth = self.planner.file is not None and self.planner.file.content.auth
         send = partial(send_snapshot, file=file, progress=self.env.progress)
-        return Driver(
-            survey=survey,
-            transport=self.env.transport,
-            token=self.handle.token,
-            journal=self.handle.journal,
-            events=self.env.events,
-            sleep=self.env.sleep,
-            clock=self.env.clock,
-            outcomes=self.outcomes,
-            kubelets=self.handle.kubelets,
-            handlers={**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(_trial_boot_with_hint, auth=auth)},
-            refusals={**REFUSALS, **commands.REFUSALS},
-        )
+        handlers = {**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(_trial_boot_with_hint, auth=auth)}
+        refusals = {**REFUSALS, **commands.REFUSALS}
+        return self.handle.build_driver(self.env, survey, handlers, outcomes=self.outcomes, refusals=refusals)
 
     def _build_driver_for_plan(self, survey: Survey, plan: RestorePlan) -> Driver:
         driver = self.build_driver(survey)

@@ -19,7 +19,6 @@ from fleetrecover.apply.controllers import (
     pause_controller_managers,
 )
 from fleetrecover.apply.distributions import upload_missing_binaries
-from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.undelete import (
     KeyWriter,
     await_claims_and_list_unbound,
@@ -282,7 +281,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         command = str(self.options.build_rerun_command(seen.plan.revision))
         survey, plan, env = seen.survey, seen.plan, self.env
         report = replace(self.build_report(plan, "undeleted"), run=seen.run)
-        driver = Driver(survey, env.transport, handle.token, handle.journal, env.events, env.sleep)
+        driver = handle.build_driver(env, survey, {})
         member = RunningMember(survey, env.transport, survey.healthy_nodes[0])
         witness = RunningMember(survey, env.transport, survey.healthy_nodes[-1])
 

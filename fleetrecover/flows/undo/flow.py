@@ -519,16 +519,6 @@ def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport, h
 
 def build_undo_driver(env: UndoEnvironment, survey: Survey, handle: RunHandle) -> Driver:
     """Return a driver for the steps of an undo or a clean, which cannot themselves be undone."""
-    driver = Driver(
-        survey=survey,
-        transport=env.transport,
-        token=handle.token,
-        journal=handle.journal,
-        events=env.events,
-        sleep=env.sleep,
-        clock=env.clock,
-        handlers=UNDO,
-        kubelets=handle.kubelets,
-    )
+    driver = handle.build_driver(env, survey, UNDO)
     driver.undoable = False
     return driver

@@ -17,6 +17,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
+from fleetrecover.flows import session
 from fleetrecover.flows.recovery import flow, observe, run as recover_run, single_step
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
@@ -107,7 +108,7 @@ def test_a_failed_hold_releases_the_units_on_every_host(
     units: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     seen = units(managed())
-    real: Any = recover_run.Driver
+    real: Any = session.Driver
 
     def failing(*words: object, **more: object) -> object:
         made = real(*words, **more)
@@ -120,7 +121,7 @@ def test_a_failed_hold_releases_the_units_on_every_host(
         made.run_stage = stage
         return made
 
-    monkeypatch.setattr(recover_run, "Driver", failing)
+    monkeypatch.setattr(session, "Driver", failing)
     with pytest.raises(StoppedPartWay, match="has not loaded the drop-in"):
         flow.recover(seen.env(), RecoverOptions())
     assert seen.done == [*HELD, *LET_GO]
