@@ -73,7 +73,7 @@ def write_file(directory, number):
         with recorded() as answers:
             lines.append(decided(f"replay {seed}"))
         lines += [line for answer in answers for line in answer_lines(answer)]
-        with exchanged():
+        with exchanged(), mock.patch("secrets.token_hex", return_value="0" * 16):  # the restored cluster's token
             lines += restore_lines(seed)
     for seed in range(number * LIVES_PER_FILE, (number + 1) * LIVES_PER_FILE):
         Clock.count = 0
