@@ -21,6 +21,7 @@ from itertools import takewhile
 from typing import IO, Any, TypeVar
 
 from fleetrecover import limits, steps as s
+from fleetrecover.apply.blocked_starts import BlockedStarts
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.apply.seed_source import SeedSource
@@ -101,6 +102,7 @@ class Driver:
     refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS)
     cache: ReadCache = field(default_factory=ReadCache)
     kubelets: KubeletRestarts = field(default_factory=KubeletRestarts)
+    blocked_starts: BlockedStarts = field(default_factory=BlockedStarts)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
@@ -129,11 +131,12 @@ class Driver:
         def run_and_collect_failure(lane: Sequence[s.Step]) -> None:
             failures.update([failed] if (failed := run_lane(self, lane)) else [])
 
-        if len(lanes) == 1:
-            run_and_collect_failure(next(iter(lanes.values())))
-        else:
-            hosts = [replace(self.host(lane[0].node), name=name) for name, lane in lanes.items()]
-            fan_out(hosts, lambda host: run_and_collect_failure(lanes[host.name]))
+        with self.blocked_starts.track_stage(self.survey, stage):
+            if len(lanes) == 1:
+                run_and_collect_failure(next(iter(lanes.values())))
+            else:
+                hosts = [replace(self.host(lane[0].node), name=name) for name, lane in lanes.items()]
+                fan_out(hosts, lambda host: run_and_collect_failure(lanes[host.name]))
         for name, error in failures.items():
             if isinstance(error, Held):
                 raise error

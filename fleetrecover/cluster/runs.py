@@ -10,7 +10,7 @@ from typing import cast
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_fixed_survivor, has_run_changed_member
-from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.errors import Undetermined
 from fleetrecover.facts import RESET, RESTORE, Container, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.language import _, join_text
@@ -317,3 +317,7 @@ class ActiveRun:
     dead: tuple[str, ...]
     cluster: str = ""
     method: str = RESET
+
+
+def run_paths_and_data_dir(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
+    return run_paths(node, run), node.data.real if node.data else DEFAULT_DATA

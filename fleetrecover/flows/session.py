@@ -6,6 +6,7 @@ A Flow supplies the survey, the comparison of two surveys and the work. recover,
 - Nothing changes until the operator has confirmed, every node is locked, and a second survey matches what was
   confirmed. Without a prompt no time has passed, so a survey that was just taken is not repeated.
 - Everything after that is written to the run's journal, including an interruption, and the locks are released.
+- A run that is interrupted after it has started etcd unblocks the units of the members that serve.
 - A run that stops is surveyed once more, and its error is worded from that survey by `endings.run_advice`.
 """
 
@@ -17,15 +18,17 @@ import secrets
 import socket
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, TypeVar
 
 from fleetrecover import limits
+from fleetrecover.apply.blocked_starts import BlockedStarts
 from fleetrecover.apply.driver import Driver, Handlers
 from fleetrecover.apply.events import Events
+from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.apply.lease import NodeLease, build_lock_holder
 from fleetrecover.cluster.obstacles import cannot_write_run_files
@@ -43,12 +46,14 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
+from fleetrecover.planning.units import unblock_serving_members_stage
 from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.status import probe_which_members_commit
 from fleetrecover.util.run_names import parse_run_start_time
+from fleetrecover.util.signals import Terminated
 
 P = TypeVar("P")
 R = TypeVar("R")
@@ -92,6 +97,7 @@ class RunHandle:
     journal: Journal
     token: str
     kubelets: KubeletRestarts = field(default_factory=KubeletRestarts)
+    blocked_starts: BlockedStarts = field(default_factory=BlockedStarts)
 
     def build_driver(self, env: Environment, survey: Survey, handlers: Handlers, **options: Any) -> Driver:
         """Return a driver for the plan that was made from this survey. `options` are further fields of the driver."""
@@ -105,6 +111,7 @@ class RunHandle:
             clock=env.clock,
             handlers=handlers,
             kubelets=self.kubelets,
+            blocked_starts=self.blocked_starts,
             **options,
         )
 
@@ -187,7 +194,7 @@ def run_flow(flow: Flow[P, R], env: Environment) -> R:
             return fresh.result
         flow.refuse_changed_plan(agreed, fresh)
         try:
-            return _apply_and_record(flow, replace(fresh, losses=agreed.losses), env.fleet.cluster, lock.token)
+            return _apply_and_record(flow, replace(fresh, losses=agreed.losses), env, lock.token)
         except (StoppedPartWay, CheckFailed) as error:
             _add_cluster_state_to_error(error, flow, env, fresh.run)
             raise
@@ -210,17 +217,48 @@ def _is_survey_still_fresh(flow: Flow[P, R], surveyed_at: float) -> bool:
     return flow.unasked and time.monotonic() - surveyed_at < limits.JUST_SEEN
 
 
-def _apply_and_record(flow: Flow[P, R], observation: Observation[P], cluster: str, token: str) -> R:
+def _apply_and_record(flow: Flow[P, R], observation: Observation[P], env: Environment, token: str) -> R:
     """Apply the plan between the journal's `begin` and `end` records. The nodes must be locked with `token`."""
     begin = {**flow.build_begin_record(observation), **losses_field(observation.losses)}
-    with open_run_journal(cluster, observation.run, flow.command, begin, flow.stopped) as journal:
-        # From here on, no error may claim that nothing was changed.
-        with report_as_stopped_part_way():
-            result = flow.apply_plan(observation, RunHandle(journal, token))
+    with open_run_journal(env.fleet.cluster, observation.run, flow.command, begin, flow.stopped) as journal:
+        handle = RunHandle(journal, token)
+        try:
+            # From here on, no error may claim that nothing was changed.
+            with report_as_stopped_part_way():
+                result = flow.apply_plan(observation, handle)
+        except (KeyboardInterrupt, Terminated):
+            if handle.blocked_starts.hosts:
+                _unblock_serving_members(env, handle, observation.run)
+            raise
         journal.write("end", **flow.build_end_record(result))
     # The result is judged after the journal is closed, so that a failed check is recorded with its report.
     with report_as_stopped_part_way():
         return flow.raise_unless_succeeded(result)
+
+
+def _unblock_serving_members(env: Environment, handle: RunHandle, run: str) -> None:
+    """Unblock the units of the members that serve. Failures are reported, not raised."""
+    try:
+        survey = _await_started_members(env, handle.blocked_starts.hosts)
+        stage = unblock_serving_members_stage(survey, run)
+        if stage is not None:
+            handle.build_driver(env, survey, RECOVER).run_stage(stage)
+    except FleetRecoverError as problem:  # it must not hide the interruption
+        env.events.note(problem.message)
+
+
+def _await_started_members(env: Environment, hosts: Collection[str]) -> Survey:
+    """Return a survey in which the etcds that run on these hosts serve, or have had the time to elect a leader."""
+    deadline = env.clock() + limits.SOON
+    for __ in range(int(limits.SOON / limits.POLL)):
+        survey = take_survey(env.fleet, env.transport)  # only a full survey shows the units
+        is_starting = any(
+            node.running_containers and not node.is_healthy for node in survey.nodes if node.name in hosts
+        )
+        if not is_starting or env.clock() > deadline:
+            break
+        env.sleep(limits.POLL)
+    return survey
 
 
 @contextmanager

@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from fleetrecover import steps as s
 from fleetrecover.cluster.members import member_id_of
 from fleetrecover.cluster.obstacles import must_skip_idle_unwritable_host
+from fleetrecover.cluster.runs import run_paths_and_data_dir
 from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, units_starting_etcd
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts, Survey
@@ -200,6 +201,16 @@ def unit_planner_for(ctx: PlanContext) -> Units:
     return Units(
         ctx.survey, ctx.run, lambda node: (ctx.run_paths(node), ctx.data_dir(node)), stays_available=ctx.stays_available
     )
+
+
+def unblock_serving_members_stage(survey: Survey, run: str) -> s.Stage | None:
+    """Return the stage that releases the units of the healthy members, for a run that ends early.
+
+    A member that serves has a WAL, so its unit's definition is correct for it. Any other unit could bootstrap a cluster.
+    """
+    units = Units(survey, run, lambda node: run_paths_and_data_dir(node, run))
+    steps = [step for node in survey.healthy_nodes for step in units.plan_unblock(node, waits=True)]
+    return s.build_stage(RELEASE, _("Unblock the units, one at a time"), [steps])
 
 
 def build_fence_targets(

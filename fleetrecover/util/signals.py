@@ -57,6 +57,30 @@ def _handle_signal(number: int, _frame: FrameType | None) -> None:
     raise Terminated(number)
 
 
+@contextmanager
+def defer_signals(notice: str) -> Iterator[None]:
+    """Deliver SIGINT or SIGTERM only at the end of the block, and print `notice` at once. A second Ctrl-C does not wait."""
+    received: list[int] = []
+
+    def record(number: int, _frame: FrameType | None) -> None:
+        if received and number == signal.SIGINT:
+            raise KeyboardInterrupt
+        received.append(number)
+        with suppress(OSError):  # the terminal may be gone. A handler can interrupt any code, so it uses no console
+            os.write(2, f"\n{notice}\n".encode())
+
+    # An ignored signal stays ignored, and one without a handler ends the process without any cleanup anyway.
+    numbers = (signal.SIGINT, signal.SIGTERM) if threading.current_thread() is threading.main_thread() else ()
+    before = {number: signal.signal(number, record) for number in numbers if callable(signal.getsignal(number))}
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+        if received:
+            signal.raise_signal(received[0])
+
+
 def outlive_terminal() -> None:
     """Go on after SIGHUP, and drop output that nobody reads any more. This lasts, because more `fab` tasks may follow."""
     _outlives_terminal.set()

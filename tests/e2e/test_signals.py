@@ -1,8 +1,9 @@
-"""A closed terminal and a killed run leave no member stopped, and no serving member unable to restart."""
+"""A closed terminal leaves no member stopped, and no signal leaves a serving member unable to restart."""
 
 import json
 import os
 import pty
+import signal
 import subprocess
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from fleetrecover.commands.units import blocking_drop_in_path
 from fleetrecover.lab import systemd
 from fleetrecover.lab.system import wait_until
+from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import restored, saved
 from tests.e2e.tool import STARTED, query_leader
 from tests.harness.shapes import MAKES, manage, unmanage
@@ -82,3 +84,64 @@ def test_a_restore_that_is_killed_while_it_blocks_units_leaves_no_serving_member
     lab.wait_healthy()
     assert lab.client().verify(later, leader).is_intact
     assert holds([leader, *followers], f"test ! -e {blocking_drop_in_path('etcd.service')}")
+
+
+def send_signal_at(tool, number, step, *words):
+    """Send the signal when the command begins its first step of that kind, and return its exit code."""
+    events, events_out = os.pipe()
+    argv = ["env", "--default-signal", *tool.argv("--events", str(events_out), *words)]
+    process = subprocess.Popen(argv, env=tool.environment, stdin=subprocess.DEVNULL, pass_fds=[events_out])
+    STARTED.append(process)
+    os.close(events_out)
+    with os.fdopen(events) as lines:
+        assert any(json.loads(line).get("step") == step for line in lines)
+        process.send_signal(number)
+        lines.read()
+    return process.wait()
+
+
+def assert_units_supervise(lab, hosts):
+    lab.wait_healthy(hosts)
+    for name in hosts:
+        lab.shell(name, f"test ! -e {blocking_drop_in_path('etcd.service')} && systemctl is-active etcd.service")
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
+def test_a_signal_at_the_start_of_etcd_unblocks_the_units_in_a_restore_and_in_its_undo(fleet, request):
+    lab, tool = fleet(3, "3.5.30")
+    request.addfinalizer(lambda: unmanage(lab))
+    manage(lab, MAKES)
+    hosts = [host.name for host in lab.hosts]
+    saved(tool, "one")
+    later = lab.client().fill("/later/", 50)
+    restore = ("snapshot", "restore", "one", "--replace-living", "--yes", lab.name)
+    assert send_signal_at(tool, signal.SIGTERM, "StartOriginal", *restore) == 143
+    assert_units_supervise(lab, hosts)
+    run = restored(tool, lab, "one", "--replace-living")["run"]
+    assert lab.client().count("/later/") == 0
+
+    undo = ("undo", run, "--keep-revision", "--yes", lab.name)
+    assert send_signal_at(tool, signal.SIGINT, "ReleaseUnit", *undo) == 130
+    resumed = tool.run(*undo)
+    assert resumed.code == 0, resumed.err
+    assert_units_supervise(lab, hosts)
+    assert all(lab.client().verify(later, name).is_intact for name in hosts)
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
+def test_ctrl_c_at_the_first_join_of_a_reset_unblocks_only_the_members_that_serve(fleet, request):
+    lab, tool = fleet(3, "3.5.30")
+    request.addfinalizer(lambda: unmanage(lab))
+    manage(lab, MAKES)
+    written, survivor = lab.client().fill("/before/", 50), query_leader(lab)
+    first, last = (host.name for host in lab.hosts if host.name != survivor)
+    for name in (first, last):
+        lab.wipe(name)
+    assert send_signal_at(tool, signal.SIGINT, "Join", "recover", "--method", "reset", "--yes", lab.name) == 130
+    assert_units_supervise(lab, [survivor, first])
+    assert lab.exec(last, ["test", "-e", blocking_drop_in_path("etcd.service")]).returncode == 0
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert_units_supervise(lab, [survivor, first, last])
+    assert_whole(lab, tool, written)

@@ -229,3 +229,23 @@ def test_a_stream_that_was_closed_before_the_start_stays_absent(closed, monkeypa
             signals.outlive_terminal()
             stream = getattr(sys, closed)
     assert stream is None
+
+
+@pytest.mark.parametrize(("second", "is_finished"), [(signal.SIGTERM, True), (signal.SIGINT, False)])
+def test_a_deferred_signal_arrives_after_the_block_which_only_a_second_ctrl_c_ends(second, is_finished, capfd):
+    def work():
+        with signals.defer_signals("one moment"):
+            signal.raise_signal(signal.SIGTERM)
+            signal.raise_signal(second)
+            finished.append(True)
+
+    finished = []
+    install_signal_handlers()
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(Terminated):
+            work()
+        assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert bool(finished) is is_finished and "one moment" in capfd.readouterr().err

@@ -6,6 +6,7 @@ power cut can occur between any two effects.
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -58,7 +59,9 @@ class Hands(Driver):
         self.world.tell(f"in the middle of it: {hazard.kind} {hazard.host}")
         if hazard.kind == "interrupt":
             raise KeyboardInterrupt
-        if hazard.kind in ("power", "burn"):
+        if hazard.kind == "signal":
+            signal.raise_signal(signal.SIGINT)
+        elif hazard.kind in ("power", "burn"):
             self.world.power(self.world.host(hazard.host), "off")
             self.world.host(hazard.host).gone |= hazard.kind == "burn"
         elif hazard.kind == "cut":

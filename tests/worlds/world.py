@@ -22,7 +22,8 @@ class Hazard:
     """What will disturb the next command: after so many effects, "interrupt", "fail", or "power" or "burn" of a host by name.
 
     A host that burns is gone for good, with its disk. One that is "cut" runs on, beyond a partition. After "break" its
-    etcd exits at each start. With `when`, only effects that leave such a state are counted.
+    etcd exits at each start. With `when`, only effects that leave such a state are counted. A "signal" is a real
+    SIGINT, which the run may defer.
     """
 
     after: int

@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.lineage import compare_backups_with_cluster
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import can_undo, list_runs, run_by_id, run_kind_of
+from fleetrecover.cluster.runs import can_undo, list_runs, run_by_id, run_kind_of, run_paths_and_data_dir
 from fleetrecover.diagnosis.data_advice import restore_newer_backup_advice
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.language.message import format_bullet_list
 from fleetrecover.planning.undo.cancel import plan_cancel_idle_undos
-from fleetrecover.planning.undo.planner import run_paths_and_data_dir, why_unreachable
+from fleetrecover.planning.undo.planner import why_unreachable
 from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, build_stage
 from fleetrecover.util.run_names import short_run_id
 

@@ -17,14 +17,14 @@ from fleetrecover.cluster.instances import describe_instance, instance_noun_for
 from fleetrecover.cluster.lineage import estimate_undo_loss_and_gain
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
-from fleetrecover.cluster.runs import Run, run_by_id, run_kind_of
+from fleetrecover.cluster.runs import Run, run_by_id, run_kind_of, run_paths_and_data_dir
 from fleetrecover.cluster.supervisors import (
     dependent_names_of,
     describe_why_unit_unblockable,
     is_recreated_by_unit,
     units_starting_etcd,
 )
-from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
+from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.leases import LeasedKeys
@@ -586,10 +586,6 @@ def _why_instances_stay_stopped(
         for node in nodes_to_undo
         for name, why in _why_containers_stay_stopped(node, run, start_order).items()
     }
-
-
-def run_paths_and_data_dir(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
-    return RunPaths.from_data_dir(node.data, run), node.data.real if node.data else DEFAULT_DATA
 
 
 def why_unreachable(node: NodeFacts) -> str:
