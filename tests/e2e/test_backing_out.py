@@ -231,7 +231,7 @@ def test_a_restore_that_is_given_up_lets_units_restart_and_is_resumed_with_their
         lab.shell("etcd2", "systemctl restart etcd.service")
         lab.wait_healthy()
         restored(tool, lab, "nightly", "--replace-living")
-        undo_and_plan_the_next_restore(lab, tool)
+        undo_and_plan_the_next_restore(lab, tool, "--keep-revision")
         for host in lab.hosts:
             assert lab.client().verify(written, host.name).is_intact
             assert lab.shell(host.name, "systemctl is-active etcd.service").strip() == "active"

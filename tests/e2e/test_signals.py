@@ -79,7 +79,7 @@ def test_a_restore_that_is_killed_while_it_blocks_units_leaves_no_serving_member
 
     run = restored(tool, lab, "one", "--replace-living")["run"]
     assert lab.client().count("/later/") == 0
-    undone = tool.run("undo", run, "--yes", lab.name, "--json")
+    undone = tool.run("undo", run, "--keep-revision", "--yes", lab.name, "--json")
     assert undone.code == 0, undone.err
     lab.wait_healthy()
     assert lab.client().verify(later, leader).is_intact

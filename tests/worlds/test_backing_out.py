@@ -808,6 +808,15 @@ def test_a_restore_that_has_blocked_a_unit_is_not_replaced_by_that_of_another_sn
     assert "is already restoring another snapshot" in type_in(world, RESTORE).message
 
 
+def test_an_undo_that_units_keep_from_raising_the_revision_is_refused_before_it_begins() -> None:
+    _, world = restored_from("units")
+    stops, refusal = world.stops, type_in(world, UNDO)
+    assert (refusal.code, world.stops, open_undos(world)) == (20, stops, set())
+    assert any("--keep-revision" in text for text, *_ in refusal.hints)
+    answer = type_in(world, UNDO_ANYWAY)
+    assert (answer.code, answer.lowered_revision) == (0, True)
+
+
 def test_an_undo_whose_backups_are_gone_from_a_majority_begins_no_raise() -> None:
     world, _, _ = restored_cluster()
     for host in world.hosts[1:]:

@@ -15,6 +15,7 @@ from tests.worlds.test_backing_out import (
     RECOVER,
     RESTORE,
     UNDO,
+    UNDO_ANYWAY,
     assert_every_screen_names_the_undo,
     has_raised,
     open_undos,
@@ -48,7 +49,7 @@ def interrupt_undo(world: World, when, command: Command = UNDO) -> str:
 
 def cancel_undo(world: World) -> str:
     """Press Ctrl-C once the undo has done all that comes before its first stop."""
-    return interrupt_undo(world, lambda now: not now.hosts[0].has_api_server)
+    return interrupt_undo(world, lambda now: not now.hosts[0].has_api_server, UNDO_ANYWAY)
 
 
 def assert_serves(world: World, writes: set[int]) -> None:

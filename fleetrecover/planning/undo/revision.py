@@ -101,6 +101,9 @@ def can_raise_revision(survey: Survey, run: str) -> bool:
     # A member that is not fenced could form a quorum with the old revision.
     if not all(node.is_accessible for node in survey.nodes):
         return False
+    # The raise is a reseed, which refuses a container that a unit starts.
+    if any(units_starting_etcd(survey, node) for node in survey.nodes):
+        return False
     undone = run_by_id(survey, run)
     was_tried = undone.is_undone_anywhere or any(each.undoes == run for each in list_runs(survey))
     # An earlier attempt has started the old data already, and raising it now would take a second outage.
