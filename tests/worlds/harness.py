@@ -304,6 +304,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     },
     fleetrecover.flows.restore.observe.RestorePlanner: restore_effects.PLANNER,
     fleetrecover.flows.restore.run: {
+        "generate_run_id": Clock.new_run,
         "take_survey": survey_of,
         "query_missing_schedules": lambda *_: "",
     },
