@@ -15,8 +15,8 @@ from fleetrecover.language import _, ngettext
 from fleetrecover.language.message import join_paragraphs, join_steps
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import why_data_is_unmovable
-from fleetrecover.planning.run_record import backup_dir_name
-from fleetrecover.steps import BackUpData, Step
+from fleetrecover.planning.run_record import plan_backup
+from fleetrecover.steps import Step
 
 
 def plan_left_out_backups(ctx: PlanContext) -> dict[str, list[Step]]:
@@ -29,7 +29,7 @@ def plan_left_out_backups(ctx: PlanContext) -> dict[str, list[Step]]:
             continue
         if any(data_move_findings(ctx.survey, node)):
             continue
-        lanes[node.name] = [BackUpData(*ctx.step_location(node), part=backup_dir_name(ctx, node))]
+        lanes[node.name] = [plan_backup(ctx, node)]
     return lanes
 
 

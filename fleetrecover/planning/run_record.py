@@ -14,6 +14,7 @@ from fleetrecover.facts import RESET, NodeFacts, Proof, RunManifest, Survey
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.steps import (
+    BackUpData,
     CloseEarlier,
     OpenRun,
     RestorePolicy,
@@ -143,8 +144,8 @@ def plan_withdraw_idle_restores(ctx: PlanContext, node: NodeFacts, *, takes_snap
     ]
 
 
-def backup_dir_name(ctx: PlanContext, node: NodeFacts) -> str:
-    """Return the name in the run directory for the node's present data.
+def plan_backup(ctx: PlanContext, node: NodeFacts) -> BackUpData:
+    """Return the step that moves the node's present data into the run directory.
 
     `undo` puts `original` back, so data that has appeared since the run began must not take that name. The survivor's
     does all the same, because its copy is made from there.
@@ -153,7 +154,8 @@ def backup_dir_name(ctx: PlanContext, node: NodeFacts) -> str:
     # A run that was undone on the node starts over, and records the node again.
     had_none = run_dir is not None and run_dir.no_data and not run_dir.undone and node.name != ctx.survivor
     is_later = had_none or (run_dir is not None and run_dir.original)
-    return "original" if node.has_member_data and not is_later else unused_discard_dir_name(ctx, node)
+    part = "original" if node.has_member_data and not is_later else unused_discard_dir_name(ctx, node)
+    return BackUpData(*ctx.step_location(node), part=part)
 
 
 def unused_discard_dir_name(ctx: PlanContext, node: NodeFacts) -> str:

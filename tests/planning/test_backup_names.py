@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.facts import RunDir
 from fleetrecover.planning.recovery.join import plan_joiner_preparation
-from fleetrecover.planning.run_record import backup_dir_name
+from fleetrecover.planning.run_record import plan_backup
 from fleetrecover.steps import BackUpData
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN
@@ -33,4 +33,4 @@ def test_a_joiners_data_from_a_failed_join_is_discarded(marks, is_original):
 
 def test_the_survivors_data_is_the_original_even_if_it_has_appeared_since_the_run_began():
     ctx = with_record(no_data=True)
-    assert backup_dir_name(ctx, ctx.survey.node("n1")) == "original"
+    assert plan_backup(ctx, ctx.survey.node("n1")).part == "original"

@@ -33,12 +33,11 @@ from fleetrecover.planning.instances import (
 )
 from fleetrecover.planning.ownership import choose_data_owner
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.run_record import backup_dir_name
+from fleetrecover.planning.run_record import plan_backup
 from fleetrecover.planning.space import why_no_space_to_join
 from fleetrecover.runtime import runtime_name_of
 from fleetrecover.steps import (
     AddMember,
-    BackUpData,
     CheckFiles,
     EnsureImage,
     Join,
@@ -149,13 +148,12 @@ def plan_joiner_preparation(
     ctx: PlanContext, node: NodeFacts, contact: NodeFacts, *, retains_data: bool = False
 ) -> list[Step]:
     """Back up a joiner's old data and check its image and files. With `retains_data`, the data stays in place."""
-    paths, data = ctx.run_paths(node), ctx.data_dir(node)
     steps: list[Step] = []
     has_data = node.has_member_data
     # An etcd that crash-loops on an empty disk may bootstrap a new cluster at any moment, so expect data there too.
     crash_looping = not has_data and any(c.is_running for c in node.own_containers)
     if (has_data or crash_looping) and not retains_data:
-        steps.append(BackUpData(node.name, paths, data, part=backup_dir_name(ctx, node)))
+        steps.append(plan_backup(ctx, node))
     return [*steps, *ensure_image_and_files_steps(ctx, node, contact, joiner_definition(ctx, node, contact)[0])]
 
 

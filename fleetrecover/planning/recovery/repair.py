@@ -67,9 +67,8 @@ from fleetrecover.planning.recovery.join import (
     update_peer_urls_step,
     why_cannot_be_added,
 )
-from fleetrecover.planning.run_record import backup_dir_name, plan_close_stale_runs, plan_open_run
+from fleetrecover.planning.run_record import plan_backup, plan_close_stale_runs, plan_open_run
 from fleetrecover.steps import (
-    BackUpData,
     BackUpServerFiles,
     DisarmAlarm,
     GiveNameBack,
@@ -497,7 +496,7 @@ def _back_up_k3s_server_steps(ctx: PlanContext, node: NodeFacts, contact: NodeFa
     steps: list[Step] = []
     # One that runs on an empty disk may write data until it is stopped.
     if node.has_member_data or node.active_containers:
-        steps.append(BackUpData(*ctx.step_location(node), part=backup_dir_name(ctx, node)))
+        steps.append(plan_backup(ctx, node))
     if foreign := server_directory_with_foreign_ca(ctx.survey, node, contact):
         steps.append(BackUpServerFiles(*ctx.step_location(node), server=foreign))
     return steps

@@ -70,13 +70,12 @@ from fleetrecover.planning.recovery.methods.reseed_preflight import (
 from fleetrecover.planning.recovery.methods.routes import find_direct_copy_route
 from fleetrecover.planning.recovery.methods.salvage import rebuild_damaged_data_stage
 from fleetrecover.planning.run_record import (
-    backup_dir_name,
+    plan_backup,
     plan_close_stale_runs,
     plan_open_run,
 )
 from fleetrecover.steps import (
     AwaitQuorum,
-    BackUpData,
     BootSeed,
     BumpBooted,
     BumpSeed,
@@ -312,7 +311,7 @@ def _back_up_data_steps(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Return the step that moves the node's current data to the run directory, if it has data."""
     if not node.has_member_data:
         return []
-    return [BackUpData(*ctx.step_location(node), part=backup_dir_name(ctx, node))]
+    return [plan_backup(ctx, node)]
 
 
 def _seed_data_step(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> SeedData:

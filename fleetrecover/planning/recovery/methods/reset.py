@@ -48,7 +48,7 @@ from fleetrecover.planning.recovery.join import (
     update_peer_urls_step,
 )
 from fleetrecover.planning.recovery.methods.reseed_preflight import HIGHEST_TERM, choose_new_term
-from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run, unused_discard_dir_name
+from fleetrecover.planning.run_record import plan_backup, plan_close_stale_runs, plan_open_run
 from fleetrecover.planning.space import (
     needs_work_dir_backup,
     plan_reflink_probe,
@@ -232,7 +232,7 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
     elif not kept:
         steps.append(BackUpData(node.name, paths, data))
     elif has_member:
-        steps.append(BackUpData(node.name, paths, data, part=unused_discard_dir_name(ctx, node)))
+        steps.append(plan_backup(ctx, node))
     proven = run_dir is not None and run_dir.reset and run_dir.proof is not None
     if not proven:
         isolated = _isolated_reset_step(ctx, node, node.log, spec, paths, data)
