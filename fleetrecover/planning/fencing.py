@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Collection
+
 from fleetrecover.cluster.histories import is_data_given_up
 from fleetrecover.cluster.instances import find_leftover_containers
 from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.facts import NodeFacts, Role
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run
 from fleetrecover.planning.units import build_fence_targets
 from fleetrecover.steps import (
     ROLLING,
     Fence,
     Preserve,
     RemoveLeftover,
+    Stage,
     StartDependents,
     Step,
     StopDependents,
+    build_stage,
 )
 
 
@@ -43,6 +49,25 @@ def nodes_in_fencing_order(ctx: PlanContext) -> list[NodeFacts]:
         ctx.reachable_nodes,
         key=lambda node: (is_data_given_up(node), node.log is not None or not node.active_containers),
     )
+
+
+def fence_stage(
+    ctx: PlanContext, adopted: Collection[str], probe: Callable[[NodeFacts], list[Step]] | None = None
+) -> Stage | None:
+    """Open the run on every reachable node, and fence all but those in `adopted`, whose new data is in place.
+
+    `probe` plans the steps that the survivor needs while it has not been stopped yet.
+    """
+    survivor = ctx.survivor_node.name
+    lanes = []
+    for node in nodes_in_fencing_order(ctx):
+        fences = [] if node.name in adopted else plan_fence(ctx, node)
+        probing = probe(node) if probe is not None and fences and node.name == survivor else []
+        opening = [*plan_close_stale_runs(ctx, node), *plan_open_run(ctx, node, survivor)]
+        lanes.append(
+            [*opening, *plan_leftover_removal(ctx, node), *probing, *plan_stop_rolling_snapshots(ctx, node), *fences]
+        )
+    return build_stage("fence", _("Stop and fence etcd"), lanes, essential=[node.name for node in ctx.reachable_nodes])
 
 
 def plan_fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:

@@ -39,11 +39,9 @@ from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import (
     existing_isolated_containers,
+    fence_stage,
     isolated_container_names,
-    nodes_in_fencing_order,
-    plan_fence,
     plan_leftover_removal,
-    plan_stop_rolling_snapshots,
 )
 from fleetrecover.planning.instances import (
     fleet_restart_policy,
@@ -71,8 +69,6 @@ from fleetrecover.planning.recovery.methods.routes import find_direct_copy_route
 from fleetrecover.planning.recovery.methods.salvage import rebuild_damaged_data_stage
 from fleetrecover.planning.run_record import (
     plan_backup,
-    plan_close_stale_runs,
-    plan_open_run,
 )
 from fleetrecover.steps import (
     AwaitQuorum,
@@ -148,7 +144,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     keeping = [_back_up_data_steps(ctx, ctx.survey.node(name)) for name in (*reseed.hosts, *later)]
     keeping += plan_left_out_backups(ctx).values()
     planned = [
-        _fence_stage(ctx, ()),
+        fence_stage(ctx, ()),
         _prepare_images_stage(ctx, reseed.hosts),
         build_stage("keep", _("Back up data directories"), keeping, reseed.hosts),
         rebuild_damaged_data_stage(ctx),
@@ -250,7 +246,7 @@ def resume_reseed_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str
         ready.append(node)
     hosts = [node.name for node in ready]
     planned = [
-        _fence_stage(ctx, adopted),
+        fence_stage(ctx, adopted),
         build_stage(REST, _("Install data on the other members"), adopting, hosts),
         *_start_members_stages(ctx, ready, log.hard_state.term, adopted),
     ]
@@ -267,16 +263,6 @@ def has_seeded_data(ctx: PlanContext, node: NodeFacts, member: ClusterMember, pr
     """Return whether the data in place is what this run seeded for that member."""
     log = node.log
     return node.has_member_data and log is not None and log.node_id == member.id and log.hard_state.term >= proof.term
-
-
-def _fence_stage(ctx: PlanContext, adopted: Sequence[str]) -> Stage | None:
-    """Fence every reachable node except those in `adopted`, whose new data is in place."""
-    lanes = []
-    for node in nodes_in_fencing_order(ctx):
-        fences = [] if node.name in adopted else plan_fence(ctx, node)
-        opening = [*plan_close_stale_runs(ctx, node), *plan_open_run(ctx, node, ctx.survivor_node.name)]
-        lanes.append([*opening, *plan_leftover_removal(ctx, node), *plan_stop_rolling_snapshots(ctx, node), *fences])
-    return build_stage("fence", _("Stop and fence etcd"), lanes, essential=[node.name for node in ctx.reachable_nodes])
 
 
 def _prepare_images_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | None:

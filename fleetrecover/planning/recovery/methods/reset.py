@@ -13,6 +13,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 
 from fleetrecover.cluster.interrupted import post_reset_membership
 from fleetrecover.cluster.members import ClusterMember, members_of_configuration
@@ -30,11 +31,9 @@ from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import require_movable_data
 from fleetrecover.planning.fencing import (
+    fence_stage,
     isolated_container_names,
-    nodes_in_fencing_order,
     plan_fence,
-    plan_leftover_removal,
-    plan_stop_rolling_snapshots,
 )
 from fleetrecover.planning.instances import plan_start_own_instance, require_instance, require_rewritable_definition
 from fleetrecover.planning.left_out import plan_left_out_backups
@@ -48,7 +47,7 @@ from fleetrecover.planning.recovery.join import (
     update_peer_urls_step,
 )
 from fleetrecover.planning.recovery.methods.reseed_preflight import HIGHEST_TERM, choose_new_term
-from fleetrecover.planning.run_record import plan_backup, plan_close_stale_runs, plan_open_run
+from fleetrecover.planning.run_record import plan_backup
 from fleetrecover.planning.space import (
     needs_work_dir_backup,
     plan_reflink_probe,
@@ -93,15 +92,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Return the remaining stages, and the hosts that join as new members."""
     survivor = ctx.survivor_node
     name = survivor.name
-    fence_lanes: list[list[Step]] = []
-    for node in nodes_in_fencing_order(ctx):
-        fences = [] if node.name == name and ctx.has_installed_data(node) else plan_fence(ctx, node)
-        # The probe only helps while the survivor has not been stopped yet.
-        probing = plan_reflink_probe(ctx, node) if fences and node.name == name else []
-        opening = [*plan_close_stale_runs(ctx, node), *plan_open_run(ctx, node, name)]
-        fence_lanes.append(
-            [*opening, *plan_leftover_removal(ctx, node), *probing, *plan_stop_rolling_snapshots(ctx, node), *fences]
-        )
+    fence = fence_stage(ctx, [name] if ctx.has_installed_data(survivor) else [], partial(plan_reflink_probe, ctx))
     _note_new_addresses(ctx)
     pending = _voters_added_since_reset(ctx, survivor)
     joiners = sorted(select_joiners(ctx, name), key=lambda node: node.name not in pending)
@@ -113,7 +104,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     # A voter that has joined since the reset holds the new cluster's data, and the survivor needs it for its quorum.
     reset_lanes += [lane for host, lane in plan_left_out_backups(ctx).items() if host not in pending]
     planned: list[Stage | None] = [
-        build_stage("fence", _("Stop and fence etcd"), fence_lanes, essential=[n.name for n in ctx.reachable_nodes]),
+        fence,
         build_stage("reset", _("Reset a copy on {name}, prepare the rest", name=name), reset_lanes, essential=[name]),
         None if pending else update_survivor_url_stage(ctx, survivor),
     ]
