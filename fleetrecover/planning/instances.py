@@ -279,18 +279,24 @@ def plan_start_own_instance(
     standing = own.name == ctx.instance_name(node) and own.restart_policy == policy and steady
     if standing and not restart and (node.is_healthy or waits_for == "nothing"):
         return left
-    replaces = temporary_instance_name(ctx, node)
-    return [
-        *left,
-        StartOriginal(
-            node.name,
-            paths,
-            data,
-            container_id=own.id,
-            name=ctx.instance_name(node),
-            restart_policy=policy,
-            replaces=replaces,
-            waits_for=waits_for,
-            candidate=candidate,
-        ),
-    ]
+    return [*left, start_original_step(ctx, node, own, temporary_instance_name(ctx, node), waits_for, candidate)]
+
+
+def start_original_step(
+    ctx: PlanContext,
+    node: NodeFacts,
+    own: Container,
+    replaces: str | None,
+    waits_for: str,
+    candidate: ElectionCandidate | None = None,
+) -> StartOriginal:
+    """Start the node's own instance under its proper name, with the restart policy that it had before the run."""
+    return StartOriginal(
+        *ctx.step_location(node),
+        container_id=own.id,
+        name=ctx.instance_name(node),
+        restart_policy=original_restart_policy(node, own),
+        replaces=replaces,
+        waits_for=waits_for,
+        candidate=candidate,
+    )

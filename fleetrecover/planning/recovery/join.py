@@ -9,7 +9,6 @@ from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.cluster.instances import (
     container_with_proper_name,
     derive_member_definition,
-    original_restart_policy,
     own_container,
 )
 from fleetrecover.cluster.members import ClusterMember, member_id_of
@@ -29,6 +28,7 @@ from fleetrecover.planning.instances import (
     fleet_restart_policy,
     require_instance,
     require_rewritable_definition,
+    start_original_step,
     temporary_instance_name,
 )
 from fleetrecover.planning.ownership import choose_data_owner
@@ -295,16 +295,7 @@ def plan_learner_container_switch(ctx: PlanContext, node: NodeFacts, *, joins: b
             *ctx.step_location(node), name=ctx.instance_name(node), restart_policy=fleet_restart_policy(ctx)
         )
     replaces = ctx.instance_name(node) if joins else temporary_instance_name(ctx, node)
-    policy = original_restart_policy(node, own)
-    where = ctx.step_location(node)
-    return StartOriginal(
-        *where,
-        container_id=own.id,
-        name=ctx.instance_name(node),
-        restart_policy=policy,
-        replaces=replaces,
-        waits_for="nothing",
-    )
+    return start_original_step(ctx, node, own, replaces, waits_for="nothing")
 
 
 def member_name_and_peer_urls(ctx: PlanContext, node: NodeFacts, spec: Definition) -> tuple[str, tuple[str, ...]]:
@@ -333,19 +324,8 @@ def switch_to_own_instances_stage(
         if node.name in ctx.switched_over or (not joins and not ours):
             continue
         if own is not None and not own.forced:
-            policy = original_restart_policy(node, own)
             replaces = ctx.instance_name(node) if joins else temporary_instance_name(ctx, node)
-            steps.append(
-                StartOriginal(
-                    node.name,
-                    paths,
-                    data,
-                    container_id=own.id,
-                    name=ctx.instance_name(node),
-                    restart_policy=policy,
-                    replaces=replaces,
-                )
-            )
+            steps.append(start_original_step(ctx, node, own, replaces, waits_for="health"))
         else:
             policy = fleet_restart_policy(ctx)
             if joins or (current is not None and current.restart_policy != policy):

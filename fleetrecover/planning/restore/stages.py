@@ -20,7 +20,7 @@ from fleetrecover.facts import RESTORE, Definition, NodeFacts, Role
 from fleetrecover.language import _
 from fleetrecover.planning.certificates import with_certificates_stage
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.instances import fleet_restart_policy, note_incomplete_copies
+from fleetrecover.planning.instances import fleet_restart_policy, note_incomplete_copies, start_original_step
 from fleetrecover.planning.kubelets import with_api_servers_to_end
 from fleetrecover.planning.left_out import note_second_cluster_risk, plan_left_out_backups
 from fleetrecover.planning.ownership import choose_data_owner
@@ -62,7 +62,6 @@ from fleetrecover.steps import (
     Stage,
     StartDependents,
     StartNew,
-    StartOriginal,
     Step,
     StopDependents,
     TrialBoot,
@@ -430,16 +429,7 @@ def _start_restored_etcd_steps(
         if adopted and own.name == ctx.instance_name(node) and own.is_running and own.restart_policy == policy:
             return []
         replaces = ctx.instance_name(node) if current is not None and current.role is Role.MEMBER else None
-        return [
-            StartOriginal(
-                *ctx.step_location(node),
-                container_id=own.id,
-                name=ctx.instance_name(node),
-                restart_policy=policy,
-                replaces=replaces,
-                waits_for="nothing",
-            )
-        ]
+        return [start_original_step(ctx, node, own, replaces, waits_for="nothing")]
     if adopted and current is not None and current.role is Role.MEMBER and current.is_running:
         return []
     plain = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)

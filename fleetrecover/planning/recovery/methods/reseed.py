@@ -23,7 +23,6 @@ from fleetrecover.cluster.instances import (
     container_with_proper_name,
     describe_instance,
     instance_noun_for,
-    original_restart_policy,
     own_container,
 )
 from fleetrecover.cluster.members import ClusterMember, members_of_configuration, quorum
@@ -48,6 +47,7 @@ from fleetrecover.planning.instances import (
     plan_start_own_instance,
     require_instance,
     require_rewritable_definition,
+    start_original_step,
     temporary_instance_name,
 )
 from fleetrecover.planning.left_out import plan_left_out_backups
@@ -82,7 +82,6 @@ from fleetrecover.steps import (
     SeedData,
     Stage,
     StartNew,
-    StartOriginal,
     Step,
     build_stage,
 )
@@ -498,7 +497,6 @@ def _start_member_step(ctx: PlanContext, node: NodeFacts, waits_for: str = "noth
     if own_container(ctx.survey, node) is None:
         return _start_new_instance_step(ctx, node, waits_for)
     own = require_instance(ctx, node)
-    policy, replaces = original_restart_policy(node, own), temporary_instance_name(ctx, node)
     if own.network not in BUILTIN_NETWORKS:
         ctx.notes.append(
             _(
@@ -508,14 +506,7 @@ def _start_member_step(ctx: PlanContext, node: NodeFacts, waits_for: str = "noth
                 network=own.network,
             )
         )
-    return StartOriginal(
-        *ctx.step_location(node),
-        container_id=own.id,
-        name=ctx.instance_name(node),
-        restart_policy=policy,
-        replaces=replaces,
-        waits_for=waits_for,
-    )
+    return start_original_step(ctx, node, own, temporary_instance_name(ctx, node), waits_for)
 
 
 def _select_later_joiners(ctx: PlanContext, hosts: Sequence[str]) -> list[str]:
