@@ -40,6 +40,7 @@ from fleetrecover.steps import (
     OpenRun,
     RemoveLeftover,
     Stage,
+    StageName,
     Step,
     StopUnit,
     build_stage,
@@ -124,7 +125,9 @@ def await_unhealthy_stage(survey: Survey, hosts: Collection[str], run: str) -> S
 
 def await_leader_stage(survey: Survey, hosts: Sequence[str], run: str) -> Stage:
     """Return the stage that waits for a leader among these members."""
-    return Stage("quorum", _("Wait for a leader"), ((_await_quorum_step(survey, hosts, run),),), frozenset(hosts))
+    return Stage(
+        StageName.QUORUM, _("Wait for a leader"), ((_await_quorum_step(survey, hosts, run),),), frozenset(hosts)
+    )
 
 
 def _await_quorum_step(survey: Survey, hosts: Sequence[str], run: str) -> AwaitQuorum:

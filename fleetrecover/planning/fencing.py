@@ -18,6 +18,7 @@ from fleetrecover.steps import (
     Preserve,
     RemoveLeftover,
     Stage,
+    StageName,
     StartDependents,
     Step,
     StopDependents,
@@ -67,7 +68,9 @@ def fence_stage(
         lanes.append(
             [*opening, *plan_leftover_removal(ctx, node), *probing, *plan_stop_rolling_snapshots(ctx, node), *fences]
         )
-    return build_stage("fence", _("Stop and fence etcd"), lanes, essential=[node.name for node in ctx.reachable_nodes])
+    return build_stage(
+        StageName.FENCE, _("Stop and fence etcd"), lanes, essential=[node.name for node in ctx.reachable_nodes]
+    )
 
 
 def plan_fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:

@@ -36,6 +36,7 @@ from fleetrecover.steps import (
     Preserve,
     RestorePolicy,
     Stage,
+    StageName,
     StartNew,
     StartOriginal,
     StartRebuilt,
@@ -125,13 +126,16 @@ def with_create_instance_steps(ctx: PlanContext, stages: list[Stage | None]) -> 
     def drop_empty_container_ids(step: Step) -> Step:
         return replace(step, containers=tuple(filter(None, step.containers))) if isinstance(step, OpenRun) else step
 
-    fence = next((part for part in stages if part is not None and part.name == "fence"), None)
+    fence = next((part for part in stages if part is not None and part.name == StageName.FENCE), None)
     steps = [
         drop_empty_container_ids(step) for step in (fence.steps if fence is not None else ()) if step.node == node.name
     ]
     others = [lane for lane in (fence.lanes if fence is not None else ()) if lane[0].node != node.name]
     first = build_stage(
-        "fence", _("Stop and fence etcd"), [*others, [*steps, *create]], [each.name for each in ctx.reachable_nodes]
+        StageName.FENCE,
+        _("Stop and fence etcd"),
+        [*others, [*steps, *create]],
+        [each.name for each in ctx.reachable_nodes],
     )
     ctx.notes.append(_("{node} has no etcd container; one is created from {image}", node=node.name, image=own.image))
     return [first, *(part for part in stages if part is not fence)]

@@ -35,8 +35,6 @@ TOUCHING = (
     *(s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join),
 )
 """The steps that a running unit would interfere with."""
-HOLD, RELEASE = "hold", "units"
-"""The names of the stages."""
 
 Where = Callable[[NodeFacts], tuple[RunPaths, str]]
 """Returns the run's paths on a node, and its data directory."""
@@ -104,8 +102,10 @@ class Units:
         held = blocked_first | {node.name for node in nodes if node.name in touched and self._list_units_to_block(node)}
         back = [node for node in nodes if node.name not in kept]
         given = [step for node in back for step in self.plan_unblock(node, waits=node.name not in alone, held=held)]
-        first = s.build_stage(HOLD, _("Block the units that start etcd"), holding, sorted(blocked_first))
-        last = s.build_stage(RELEASE, _("Unblock the units, one at a time"), [given], [step.node for step in given])
+        first = s.build_stage(s.StageName.HOLD, _("Block the units that start etcd"), holding, sorted(blocked_first))
+        last = s.build_stage(
+            s.StageName.RELEASE, _("Unblock the units, one at a time"), [given], [step.node for step in given]
+        )
         return [first, *stopping, last if release else None]
 
     def plan_block(self, node: NodeFacts) -> list[s.HoldUnit]:
@@ -210,7 +210,7 @@ def unblock_serving_members_stage(survey: Survey, run: str) -> s.Stage | None:
     """
     units = Units(survey, run, lambda node: run_paths_and_data_dir(node, run))
     steps = [step for node in survey.healthy_nodes for step in units.plan_unblock(node, waits=True)]
-    return s.build_stage(RELEASE, _("Unblock the units, one at a time"), [steps])
+    return s.build_stage(s.StageName.RELEASE, _("Unblock the units, one at a time"), [steps])
 
 
 def build_fence_targets(

@@ -18,9 +18,9 @@ from fleetrecover.facts import Certificate, Container, DataDir, NodeFacts, Surve
 from fleetrecover.kubernetes.losses import Effect, Losses
 from fleetrecover.planning.plan import Plan, RevisionChange
 from fleetrecover.planning.recovery.fingerprint import fingerprint
-from fleetrecover.planning.recovery.methods.reseed import FOLLOW
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.runtime import runtime_of
+from fleetrecover.steps import StageName
 from fleetrecover.steps.base import Stage
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.survivor.loss import LossWindow
@@ -231,7 +231,7 @@ def plan_document(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> dict[str,
         "resumes": plan.resumed,
         "method": plan.method.name if plan.method else None,
         "method_why": plan.method.why if plan.method else None,
-        "writable_first": plan.find_stage(FOLLOW) is not None,
+        "writable_first": plan.find_stage(StageName.FOLLOW) is not None,
         "revision": revision_change_document(plan.revision),
         "excluded": [excluded_host_document(each) for each in explain_excluded_hosts(survey, diagnosis, plan)],
         "left_out": dict(plan.left_out),

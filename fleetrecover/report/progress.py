@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from fleetrecover.language import _, translate
-from fleetrecover.steps import RemoveMember, Stage, Step
+from fleetrecover.steps import RemoveMember, Stage, StageName, Step
 from fleetrecover.util.text import escape_control_chars
 
 if TYPE_CHECKING:  # the live view imports this module before the hosts are queried
@@ -22,8 +22,6 @@ _SHARED_LINES = {"bump": "seed", "adopt-first": "start", "adopt": "start"}
 """The stages that are reported on the line of a later one, so that a common recovery fits on 24 rows."""
 _CLOSING = "finish"
 """The stage that only records the end of the run. It has no line; a failure in it is printed like any other."""
-_RAISE = "raise"
-"""`planning.undo.revision.RAISE`, whose import would delay the live view."""
 
 
 def _find_reporting_stage(name: str, plan: Sequence[str]) -> str:
@@ -42,7 +40,7 @@ def find_stage_position(name: str, plan: Sequence[str]) -> tuple[int, int] | Non
     """
     lines = [each for each in plan if each != _CLOSING and _find_reporting_stage(each, plan) == each]
     # The stages of the recovery with which an undo raises the revision have the number of the stage that stands for them.
-    line = _find_reporting_stage(name if name in plan else _RAISE, plan)
+    line = _find_reporting_stage(name if name in plan else StageName.RAISE, plan)
     return (lines.index(line) + 1, len(lines)) if line in lines else None
 
 

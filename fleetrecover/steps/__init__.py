@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
-from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, build_stage, reunite_wal_actions
+from fleetrecover.steps.base import (
+    ActionStep,
+    Explained,
+    OwnAffair,
+    Stage,
+    StageName,
+    Step,
+    build_stage,
+    reunite_wal_actions,
+)
 from fleetrecover.steps.bump import BumpBooted, BumpSeed, IsolatedCopy, RaiseForUndo, RestoreAndBump
 from fleetrecover.steps.containers import (
     AwaitApiServer,
@@ -125,6 +134,7 @@ __all__ = [
     "SeedData",
     "SendSnapshot",
     "Stage",
+    "StageName",
     "StartDelayed",
     "StartDependents",
     "StartNew",

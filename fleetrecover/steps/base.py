@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import KW_ONLY, dataclass
+from enum import StrEnum
 from typing import ClassVar
 
 from fleetrecover.commands import actions
@@ -105,6 +106,27 @@ class OwnAffair:
     A survey cannot see whether the step was done, so every plan includes it again. It must precede the later steps of
     its node, but not those of any other node.
     """
+
+
+class StageName(StrEnum):
+    """The stages that a flow or a screen looks for. Journals and JSON documents store these values."""
+
+    CANCEL_UNDO = "cancel-undo"  # precedes every fence, which would otherwise look like that of the undo
+    OPEN = "open"
+    PROVE = "prove"
+    PREPARE = "prepare"
+    HOLD = "hold"
+    RECORD = "record"  # records the containers once their units are blocked
+    FENCE = "fence"
+    RESET = "reset"
+    SWITCH = "switch"
+    START = "start"
+    QUORUM = "quorum"
+    FOLLOW = "follow"  # reseeds the members that follow once a quorum is available
+    SETTLE = "settle"
+    RELEASE = "units"
+    RAISE = "raise"  # stands for the recovery in the plan of an undo
+    DEPENDENTS = "neighbours"
 
 
 @dataclass(frozen=True)

@@ -12,8 +12,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.planning.units import HOLD
-from fleetrecover.steps import Step
+from fleetrecover.steps import StageName, Step
 from tests.fakes.nodes import FakeFleet
 
 RUN, NEXT = "r20260101T000000Z-abcd", "r20260102T000000Z-abcd"
@@ -33,7 +32,7 @@ def planned(fleet: FakeFleet, wish: RecoverOptions) -> tuple[Diagnosis, Plan | N
 
 def all_steps(plan: Plan) -> Iterator[Step]:
     """The steps as `recover` does them: after the hold, and the fence, it looks again, so only that is done of such a plan."""
-    for first in (plan.find_stage(HOLD), plan.find_stage("fence")):
+    for first in (plan.find_stage(StageName.HOLD), plan.find_stage("fence")):
         if first is not None:
             yield from first.steps
             return

@@ -26,8 +26,9 @@ from fleetrecover.planning.recovery.fingerprint import build_fingerprint_basis, 
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.start_order import StartOrder
-from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING, Units, find_unblocked_units
+from fleetrecover.planning.units import TOUCHING, Units, find_unblocked_units
 from fleetrecover.runtime import recreates_container
+from fleetrecover.steps import StageName
 from fleetrecover.steps.labels import headline_and_explanation, step_time_limit
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit
@@ -175,8 +176,8 @@ def test_a_repair_holds_only_the_unit_of_the_replaced_member() -> None:
 
 def test_units_are_held_first_stopped_before_the_first_change_and_released_last() -> None:
     plan = first_plan(lost())
-    assert (plan.stages[0].name, plan.stages[-1].name) == (HOLD, RELEASE)
-    last = plan.find_stage(RELEASE)
+    assert (plan.stages[0].name, plan.stages[-1].name) == (StageName.HOLD, StageName.RELEASE)
+    last = plan.find_stage(StageName.RELEASE)
     assert last is not None
     assert len(last.lanes) == 1, "one after another: each start may take a member away for a moment"
     assert last.essential == {"n1", "n2", "n3"}
@@ -195,12 +196,12 @@ def test_a_start_holds_every_unit_and_releases_none_before_the_repair() -> None:
     fleet = lost(RECREATING_UNIT, 5, 2)
     plan = first_plan(fleet)
     assert plan.remedy is Remedy.START
-    hold = plan.find_stage(HOLD)
+    hold = plan.find_stage(StageName.HOLD)
     assert hold is not None
     assert {step.node for step in hold.steps} == {node.name for node in fleet.nodes}, (
         "the others are repaired right after"
     )
-    assert plan.find_stage(RELEASE) is None
+    assert plan.find_stage(StageName.RELEASE) is None
 
 
 def test_the_unit_of_a_host_that_is_left_out_stays_held() -> None:
@@ -351,7 +352,7 @@ def around(*steps: s.Step, spared: set[str]) -> list[str]:
     stages = units.add_unit_steps(
         [s.build_stage("x", "X", [steps])], spared=frozenset(spared), alone=frozenset(), release=True
     )
-    first = next((part for part in stages if part is not None and part.name == HOLD), None)
+    first = next((part for part in stages if part is not None and part.name == StageName.HOLD), None)
     return sorted({step.node for step in first.steps}) if first else []
 
 

@@ -11,14 +11,13 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.planning.undo.revision import RAISE
 from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.progress import StageProgress, find_stage_position
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import Waits
-from fleetrecover.steps import AwaitQuorum, RemoveMember, build_stage
 from tests.fakes.nodes import FakeFleet
+from fleetrecover.steps import AwaitQuorum, RemoveMember, StageName, build_stage
 
 HOSTS = ("n1", "n2", "n3")
 
@@ -89,7 +88,7 @@ def test_a_stage_that_fails_always_has_its_own_line():
 
 
 def test_the_stages_of_an_undos_recovery_have_the_number_of_the_raise():
-    undo = ("stop", "data", RAISE, "neighbours")
+    undo = ("stop", "data", StageName.RAISE, "neighbours")
     assert [find_stage_position(name, undo) for name in ("data", "fence", "seed")] == [(2, 4), (3, 4), (3, 4)]
     assert find_stage_position("fence", ("stop", "data")) is None
 

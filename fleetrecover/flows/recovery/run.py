@@ -75,9 +75,7 @@ from fleetrecover.planning.recovery.agreement import (
     split_stage_before_backup,
 )
 from fleetrecover.planning.recovery.alarms import stale_clients_warning
-from fleetrecover.planning.undo.cancel import CANCEL_UNDO
 from fleetrecover.planning.undo.planner import plan_restart_after_fence
-from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery
 from fleetrecover.steps import (
@@ -88,6 +86,7 @@ from fleetrecover.steps import (
     FinishRun,
     FreeSpace,
     Stage,
+    StageName,
     Step,
 )
 from fleetrecover.survey.collect import take_survey
@@ -186,15 +185,15 @@ class RecoveryRun:
         self._attempt = attempt
         survey, diagnosis, plan, choice = attempt.survey, attempt.diagnosis, attempt.plan, attempt.diagnosis.choice
 
-        if (cancel := plan.find_stage(CANCEL_UNDO)) is not None:
+        if (cancel := plan.find_stage(StageName.CANCEL_UNDO)) is not None:
             self.failures.update(self.build_driver_for_plan(survey, plan).run_stage(cancel))
             plan = replace(plan, stages=tuple(stage for stage in plan.stages if stage is not cancel))
 
         # Containers and logs keep changing until etcd is stopped, so the plan is made again after each of these stages.
-        if plan.find_stage(HOLD) is not None:
+        if plan.find_stage(StageName.HOLD) is not None:
             survey, diagnosis, plan = self.block_units_and_replan(self.build_driver_for_plan(survey, plan), plan)
             choice = diagnosis.choice or choice
-        fence = plan.find_stage("fence")
+        fence = plan.find_stage(StageName.FENCE)
         if fence is not None:
             serving_survivor = next((node.name for node in survey.healthy_nodes if node.name == plan.survivor), None)
             self.fence_all_members(survey, plan, fence, serving_survivor)
@@ -303,14 +302,14 @@ class RecoveryRun:
 
     def block_units_and_replan(self, driver: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
         """Block the units, then survey again and require the same plan. If it differs, they are unblocked."""
-        held = plan.find_stage(HOLD)
+        held = plan.find_stage(StageName.HOLD)
         assert held is not None
         with block_units_for_replanning(driver, held):
             survey, diagnosis, fresh = self.plan_again(plan)
             if (
                 fresh is None
                 or (fresh.remedy, fresh.survivor) != (plan.remedy, plan.survivor)
-                or fresh.find_stage(HOLD)
+                or fresh.find_stage(StageName.HOLD)
             ):
                 raise StoppedPartWay(
                     _(
@@ -329,7 +328,7 @@ class RecoveryRun:
             if not failed_on_recreated_containers(error.failures):
                 raise
             survey, __, fresh = self.plan_again(plan)
-            rest = fresh.find_stage("fence") if fresh is not None and fresh.survivor == plan.survivor else None
+            rest = fresh.find_stage(StageName.FENCE) if fresh is not None and fresh.survivor == plan.survivor else None
             if rest is None:
                 raise
             _fence_hosts_in_order(self.build_driver_for_plan(survey, plan), rest, plan.given_up, serving_survivor)
@@ -374,7 +373,7 @@ class RecoveryRun:
         self._control_plane.add_plan(driver.survey, plan)
         for planned in plan.stages:
             stage = self.stage_without_failed_hosts(planned)
-            if stage is not None and stage.name == "prepare" and plan.remedy is Remedy.REPAIR:
+            if stage is not None and stage.name == StageName.PREPARE and plan.remedy is Remedy.REPAIR:
                 stage = self._fence_empty_side(driver, stage, plan)
             if stage is None:
                 continue
@@ -420,7 +419,7 @@ class RecoveryRun:
 
     def stage_without_failed_hosts(self, stage: Stage) -> Stage | None:
         """Return the part of a stage that can still run; None if there is none."""
-        if stage.name in ("settle", "reset"):  # only in these are the hosts independent of each other
+        if stage.name in (StageName.SETTLE, StageName.RESET):  # only in these are the hosts independent of each other
             return stage.without_nodes(self.failures)
         if any(step.node in self.failures for step in stage.steps):
             return None

@@ -75,8 +75,7 @@ from fleetrecover.planning.failed_hosts import (
 )
 from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.planning.restore.inputs import RestorePlan
-from fleetrecover.planning.restore.stages import RECORD
-from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
+from fleetrecover.planning.units import TOUCHING
 from fleetrecover.records.results import StepResult
 from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_restore
@@ -208,9 +207,9 @@ class RestoreRun:
 
     def _apply_verify_and_report(self, survey: Survey, plan: RestorePlan) -> RestoreReport:
         begun = self.env.clock()
-        hold_stage = plan.find_stage(HOLD)
+        hold_stage = plan.find_stage(s.StageName.HOLD)
         driver = self._build_driver_for_plan(survey, plan)
-        after_preparation = hold_stage or plan.find_stage(RECORD)
+        after_preparation = hold_stage or plan.find_stage(s.StageName.RECORD)
         if after_preparation is not None:  # a unit can recreate its container during the preparation
             preparing = plan.stages[: plan.stages.index(after_preparation)]
             self.run_stages(driver, replace(plan, stages=preparing), None)
@@ -313,9 +312,10 @@ class RestoreRun:
                     continue
                 if any(isinstance(step, (s.StopDependents, s.StopUnit, *TOUCHING)) for step in stage.steps):
                     held = []
-                if stage.name == HOLD:
+                if stage.name == s.StageName.HOLD:
                     held.append(stage)
-                if stage.name == "switch":  # the old cluster takes no more snapshots, and the new one deletes none yet
+                # At the switch the old cluster takes no more snapshots, and the new one deletes none yet.
+                if stage.name == s.StageName.SWITCH:
                     self._mark_snapshots_ahead(driver, plan)
                 self._run_stage(driver, plan, stage)
                 self._done.append(stage.name)
@@ -331,11 +331,11 @@ class RestoreRun:
     def _run_stage(self, driver: Driver, plan: RestorePlan, planned: s.Stage) -> None:
         """Run a stage. A host that fails is left out if that is safe, and the stage is then completed without it."""
         skipped = self._left_out.errors
-        if planned.name == "quorum" and skipped:
+        if planned.name == s.StageName.QUORUM and skipped:
             self._regain_quorum(driver, plan)
             return
         # A host that is left out must not go on serving the old data.
-        if planned.name.startswith("fence") or planned.name in (HOLD, RECORD):
+        if planned.name.startswith(s.StageName.FENCE) or planned.name in (s.StageName.HOLD, s.StageName.RECORD):
             skipped = {name: error for name, error in skipped.items() if isinstance(error, Unreachable)}
         stage = planned.without_nodes(skipped)
         if stage is None:
@@ -346,21 +346,22 @@ class RestoreRun:
             if not self._try_leave_out_failed_hosts(driver.survey, plan, stage, error.failures):
                 raise
             # The other lanes have ended, but the hosts of one lane come in turn.
-            if planned.name in ("quorum", RELEASE):
+            if planned.name in (s.StageName.QUORUM, s.StageName.RELEASE):
                 self._run_stage(driver, plan, planned)
             return
         for failure in failed.values():
             if isinstance(failure, DeadMemberResponds):
                 raise build_stage_failure_error(stage, failure).record_failures(failed, undoable=True)
         if failed and (
-            planned.name != "start" or not self._try_leave_out_failed_hosts(driver.survey, plan, stage, failed)
+            planned.name != s.StageName.START
+            or not self._try_leave_out_failed_hosts(driver.survey, plan, stage, failed)
         ):
             self.failures.update(failed)
 
     def _quorums_at_stake(self, survey: Survey, plan: RestorePlan) -> Stakes:
         """Return the voter sets that could form a quorum: the restored members, and the old ones until their backup."""
         electorates: list[Voters] = [plan.targets]
-        if "switch" not in self._done:
+        if s.StageName.SWITCH not in self._done:
             old = diagnose(survey, RecoverOptions(frozenset(plan.dead))).members
             electorates += [voter_hosts_of(old)] if old else []
         return Stakes(hosts=_plan_without_failed_hosts(plan, self._left_out.errors).targets, electorates=electorates)
@@ -372,11 +373,11 @@ class RestoreRun:
         self, survey: Survey, plan: RestorePlan, stage: s.Stage, failures: Failures
     ) -> bool:
         """Leave out the hosts that have failed in a stage, and return whether that was safe."""
-        is_untested = plan.find_stage("prove") is not None and "prove" not in self._done
-        if stage.name == "prove":  # its other lanes only copy the snapshot
+        is_untested = plan.find_stage(s.StageName.PROVE) is not None and s.StageName.PROVE not in self._done
+        if stage.name == s.StageName.PROVE:  # its other lanes only copy the snapshot
             is_untested = plan.prover in failures
         # Until the snapshot is tested nothing is stopped, and the fault may be the snapshot's.
-        if not failures or is_untested or stage.name in ("open", HOLD, RECORD):
+        if not failures or is_untested or stage.name in (s.StageName.OPEN, s.StageName.HOLD, s.StageName.RECORD):
             return False
         if self.failures:  # an earlier failure was not safe to leave out
             return False
@@ -384,7 +385,7 @@ class RestoreRun:
         remaining = [name for name in plan.targets if name not in self._left_out.errors]
         own = regroup_errors_by_causing_host(failures)
         # The old cluster keeps serving if one of its members cannot stage the snapshot.
-        steps = stage.steps if stage.name in ("prove", "prepare") else plan.steps
+        steps = stage.steps if stage.name in (s.StageName.PROVE, s.StageName.PREPARE) else plan.steps
         failed = {
             name: error
             for name, error in find_hosts_at_fault(survey, steps, latest_survey, own).items()
@@ -392,12 +393,12 @@ class RestoreRun:
         }
         if not failed:
             return False
-        not_stopped = failures.keys() if stage.name.startswith("fence") else ()
+        not_stopped = failures.keys() if stage.name.startswith(s.StageName.FENCE) else ()
         guard = find_reason_not_to_continue(self._quorums_at_stake(survey, plan), latest_survey, failed, not_stopped)
         if guard is not None:
             self._left_out.record_why_run_stops(failed, guard.value)
             return False
-        if "switch" in self._done:
+        if s.StageName.SWITCH in self._done:
             latest_survey = self._left_out.stop_etcd_on_failed_hosts(latest_survey, failed, plan.run)
         self._left_out.add_failed_hosts(latest_survey, failed, plan.run)
         return True

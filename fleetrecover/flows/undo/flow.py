@@ -58,7 +58,6 @@ from fleetrecover.planning.undo.clean import (
     CleanPlan,
 )
 from fleetrecover.planning.undo.revision import (
-    RAISE,
     find_raising_run,
     list_raising_runs_to_undo,
     may_plan_raise,
@@ -70,6 +69,7 @@ from fleetrecover.records.journal import find_original_run, list_continuation_ru
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import probe_hosts
 from fleetrecover.snapshots.marks import release_marks_of_undone_restore
+from fleetrecover.steps import StageName
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.reader import NodeReader
@@ -244,7 +244,9 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         """Run the plan up to and including its stage RAISE. Return why that has failed and left nothing behind, or ""."""
         env = self.env
         driver = build_undo_driver(env, survey, handle)
-        failed = driver.run_stages_despite_failures(list(takewhile(lambda stage: stage.name != RAISE, plan.stages)))
+        failed = driver.run_stages_despite_failures(
+            list(takewhile(lambda stage: stage.name != StageName.RAISE, plan.stages))
+        )
         outcomes += driver.outcomes
         if failed:
             return join_host_messages({name: error.message for name, error in failed.items()})
@@ -267,7 +269,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         self, survey: Survey, plan: u.UndoPlan, handle: RunHandle, error: FleetRecoverError
     ) -> StoppedPartWay:
         """Return the error for a recovery that failed after clients could write. If they can, Kubernetes is started first."""
-        dependents = [stage for stage in plan.stages if stage.name == "neighbours" and survey.healthy_nodes]
+        dependents = [stage for stage in plan.stages if stage.name == StageName.DEPENDENTS and survey.healthy_nodes]
         build_undo_driver(self.env, survey, handle).run_stages_despite_failures(dependents)
         message = _("the old data is back with a raised revision; still to do: {rest}", rest=error.problem)
         away = {

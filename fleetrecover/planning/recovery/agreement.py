@@ -13,7 +13,7 @@ from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.planning.plan import Plan
-from fleetrecover.steps import BackUpData, OpenRun, Stage, StopDependents, build_stage
+from fleetrecover.steps import BackUpData, OpenRun, Stage, StageName, StopDependents, build_stage
 from fleetrecover.survivor.choice import Choice, ProofKind
 
 
@@ -61,7 +61,7 @@ def require_plan_still_holds(
             ),
             hint=_("run the same command again to review and confirm the possible data loss, or {undo}", undo=undo),
         )
-    again = new_plan.find_stage("fence")
+    again = new_plan.find_stage(StageName.FENCE)
     # The final WALs may change what the run records, and a dependent that still runs has no data. Neither is an etcd.
     stopping = (
         {step.node for step in again.steps if not isinstance(step, OpenRun | StopDependents)}

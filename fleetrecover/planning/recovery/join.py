@@ -45,6 +45,7 @@ from fleetrecover.steps import (
     Reopen,
     RestorePolicy,
     Stage,
+    StageName,
     StartOriginal,
     Step,
     UpdateMember,
@@ -335,7 +336,7 @@ def switch_to_own_instances_stage(
                 steps.append(RestorePolicy(node.name, paths, data, name=ctx.instance_name(node), restart_policy=policy))
     has_originals = any(isinstance(step, StartOriginal) for step in steps)
     title = _("Start etcd with its original settings") if has_originals else _("Make the new members permanent")
-    return build_stage("settle", title, [steps])
+    return build_stage(StageName.SETTLE, title, [steps])
 
 
 def image_id_of(survey: Survey, node: NodeFacts) -> str:

@@ -78,6 +78,7 @@ from fleetrecover.steps import (
     RemoveMember,
     RestorePolicy,
     Stage,
+    StageName,
     Step,
     build_stage,
 )
@@ -99,7 +100,7 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     _postpone_additions(ctx, work)
     moving = _plan_peer_url_updates(ctx, contact, work)
     prepare = build_stage(
-        "prepare", _("Prepare {names}", names=", ".join(work.preparing)), list(work.preparing.values())
+        StageName.PREPARE, _("Prepare {names}", names=", ".join(work.preparing)), list(work.preparing.values())
     )
     additions = _add_members_stages(ctx, contact, work)
     joins = [node.name for node, __ in work.growing]
@@ -172,7 +173,9 @@ def _open_run_stage(ctx: PlanContext, changed_hosts: Collection[str]) -> Stage |
     """Record the run on every host that it changes, so that it can be resumed from the hosts alone."""
     nodes = [node for node in ctx.reachable_nodes if node.name in changed_hosts]
     lanes = [[*plan_close_stale_runs(ctx, node), *plan_open_run(ctx, node, ctx.survivor)] for node in nodes]
-    return build_stage("open", _("Record run state"), lanes, essential=[node.name for node in ctx.reachable_nodes])
+    return build_stage(
+        StageName.OPEN, _("Record run state"), lanes, essential=[node.name for node in ctx.reachable_nodes]
+    )
 
 
 def _steps_of(stages: Sequence[Stage | None]) -> list[Step]:

@@ -28,6 +28,7 @@ from fleetrecover.steps import (
     AwaitQuorum,
     OpenRun,
     Stage,
+    StageName,
     StartDelayed,
     StartDependents,
     Step,
@@ -98,8 +99,8 @@ def start_intact_members_stages(
             stopping,
             called,
         ),
-        build_stage("start", _("Start the members that have data"), lanes, essential=names),
-        build_stage("quorum", _("Wait for a leader"), [[wait]], essential=names),
+        build_stage(StageName.START, _("Start the members that have data"), lanes, essential=names),
+        build_stage(StageName.QUORUM, _("Wait for a leader"), [[wait]], essential=names),
     ]
 
 

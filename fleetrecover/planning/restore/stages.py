@@ -60,6 +60,7 @@ from fleetrecover.steps import (
     RestoreData,
     SendSnapshot,
     Stage,
+    StageName,
     StartDependents,
     StartNew,
     Step,
@@ -68,9 +69,6 @@ from fleetrecover.steps import (
     build_stage,
 )
 from fleetrecover.steps.snapshots import SnapshotSource
-
-RECORD = "record"
-"""The name of the stage that records the containers once their units are blocked."""
 
 
 def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> RestorePlan:
@@ -142,13 +140,16 @@ def _build_restore_stages(
     preparing: list[Stage | None] = [
         plan_cancel_idle_undos(ctx.survey, ctx.run),
         build_stage(
-            "open", _("Record run state"), [_open_run_steps(ctx, job, node, note, hosts) for node in nodes], hosts
+            StageName.OPEN,
+            _("Record run state"),
+            [_open_run_steps(ctx, job, node, note, hosts) for node in nodes],
+            hosts,
         ),
         None
         if tested_on is None
         else _trial_boot_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0, early),
         build_stage(
-            "prepare",
+            StageName.PREPARE,
             _("Restore the snapshot next to the old data"),
             [
                 _stage_restored_data_steps(
@@ -168,20 +169,23 @@ def _build_restore_stages(
         ),
     ]
     stages: list[Stage | None] = [
-        build_stage(RECORD, _("Record the containers"), [_record_steps(ctx, job, node, note) for node in nodes]),
-        *stop_leader_last_stages(
-            ctx.survey, build_stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts)
-        ),
-        build_stage("switch", _("Back up old data and install new data"), switching, hosts),
         build_stage(
-            "start", _("Start etcd"), [_start_restored_etcd_steps(ctx, job, n, *specs[n.name]) for n in targets]
+            StageName.RECORD, _("Record the containers"), [_record_steps(ctx, job, node, note) for node in nodes]
+        ),
+        *stop_leader_last_stages(
+            ctx.survey,
+            build_stage(StageName.FENCE, _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts),
+        ),
+        build_stage(StageName.SWITCH, _("Back up old data and install new data"), switching, hosts),
+        build_stage(
+            StageName.START, _("Start etcd"), [_start_restored_etcd_steps(ctx, job, n, *specs[n.name]) for n in targets]
         ),
     ]
     if any(part is not None for part in (preparing[-1], *stages)) or not any(node.is_healthy for node in targets):
         peer_urls = [urls for __, urls in cluster]
         candidate = build_restored_candidate(ctx.survey, trial_node, peer_urls, job.token, job.inputs.chosen.size)
         wait = AwaitQuorum(*ctx.step_location(trial_node), nodes=tuple(hosts), else_reset=False, candidate=candidate)
-        stages.append(build_stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
+        stages.append(build_stage(StageName.QUORUM, _("Wait for a leader"), [[wait]], [trial_node.name]))
     stages = _with_systemd_unit_stages(ctx, with_certificates_stage(ctx, stages, specs[trial_node.name][0]), targets)
     again = [_start_dependents_steps(ctx, job, node) for node in ctx.reachable_nodes]
     # The units are blocked only after the preparation, because a restore that is given up there must leave etcd able to restart.
@@ -315,7 +319,7 @@ def _trial_boot_stage(
     title = _("Test the snapshot on {node}", node=node.name)
     lanes: list[list[Step]] = [[_send_snapshot_step(ctx, job, each, None)] for each in (node, *others)]
     lanes[0].append(trial)
-    return build_stage("prove", title, lanes, [each.name for each in (node, *others)])
+    return build_stage(StageName.PROVE, title, lanes, [each.name for each in (node, *others)])
 
 
 def _stage_restored_data_steps(

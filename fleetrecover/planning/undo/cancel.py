@@ -10,10 +10,7 @@ from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import RESTORE, NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.runtime import runtime_name_of
-from fleetrecover.steps import ROLLING, CancelUndo, Stage, build_stage
-
-CANCEL_UNDO = "cancel-undo"
-"""The name of the stage. It must precede every fence, which would otherwise look like that of the undo."""
+from fleetrecover.steps import ROLLING, CancelUndo, Stage, StageName, build_stage
 
 
 def plan_cancel_idle_undos(survey: Survey, run: str) -> Stage | None:
@@ -32,7 +29,7 @@ def plan_cancel_idle_undos(survey: Survey, run: str) -> Stage | None:
                 units=_units_to_unblock(node, earlier),
             )
             lanes.setdefault(node.name, []).append(step)
-    return build_stage(CANCEL_UNDO, _("Cancel the interrupted undo"), list(lanes.values()))
+    return build_stage(StageName.CANCEL_UNDO, _("Cancel the interrupted undo"), list(lanes.values()))
 
 
 def _dependents_to_start(survey: Survey, node: NodeFacts, earlier: Run) -> tuple[str, ...]:

@@ -36,7 +36,6 @@ from fleetrecover.planning.guards import foreseen_refusal_finding
 from fleetrecover.planning.kubelets import with_api_servers_to_end
 from fleetrecover.planning.stop_order import build_fence_target, choose_stop_grace_seconds, stop_leader_last_stages
 from fleetrecover.planning.undo.revision import (
-    RAISE,
     can_raise_revision,
     find_raising_run,
     with_raise_recorded,
@@ -53,7 +52,7 @@ from fleetrecover.planning.undo.safety import (
     refuse_undoing_repair,
 )
 from fleetrecover.planning.undo.start_order import StartOrder, decide_start_order
-from fleetrecover.planning.units import RELEASE, Units, build_fence_targets
+from fleetrecover.planning.units import Units, build_fence_targets
 from fleetrecover.runtime import recreates_container
 from fleetrecover.steps import (
     ROLLING,
@@ -66,6 +65,7 @@ from fleetrecover.steps import (
     RemoveOurs,
     RemoveStaged,
     Stage,
+    StageName,
     StartStopped,
     Step,
     StopDependents,
@@ -286,13 +286,13 @@ def _start_members_stages(
 
 def _raise_stage(run: str, nodes_to_undo: Sequence[NodeFacts]) -> Stage | None:
     lanes = [[RaiseForUndo(node.name, *run_paths_and_data_dir(node, run))] for node in nodes_to_undo]
-    return build_stage(RAISE, _("Raise the revision and start etcd"), lanes)
+    return build_stage(StageName.RAISE, _("Raise the revision and start etcd"), lanes)
 
 
 def _closing_stages(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts]) -> list[Stage | None]:
     return [
         build_stage(
-            "neighbours",
+            StageName.DEPENDENTS,
             _("Start etcd's dependents"),
             [_start_stopped_dependents_steps(survey, n, run) for n in nodes_to_undo],
         ),
@@ -643,7 +643,9 @@ def _unblock_units_stages(
             held = frozenset({node.name} if moved else ())
             lane = units.plan_unblock(node, waits=node.name == start_order.first, held=held)
             stages.append(
-                build_stage(f"{RELEASE}-{node.name}", _("Unblock the units on {node}", node=node.name), [lane])
+                build_stage(
+                    f"{StageName.RELEASE}-{node.name}", _("Unblock the units on {node}", node=node.name), [lane]
+                )
             )
     return stages
 

@@ -21,9 +21,6 @@ from fleetrecover.facts import RESTORE, NodeFacts, Survey
 from fleetrecover.planning.undo.start_order import StartOrder
 from fleetrecover.steps import BeginUndo, Stage, Step
 
-RAISE = "raise"
-"""The name of the stage that stands for the recovery in the plan of an undo."""
-
 
 def find_raising_run(survey: Survey, run: str) -> Run | None:
     """Return the recovery that raises the revision for the undo of `run`, unless it has been rolled back anywhere."""

@@ -12,7 +12,7 @@ from fleetrecover.errors import CommandFailed, StoppedPartWay
 from fleetrecover.flows.leave_out import LeftOut
 from fleetrecover.flows.restore.run import RestoreRun
 from fleetrecover.planning.restore.inputs import RestorePlan
-from fleetrecover.planning.units import HOLD
+from fleetrecover.steps import StageName
 from fleetrecover.util.signals import Terminated
 from tests.planning.builders import RECREATING_UNIT, plan_restore, restore_fleet_with_units, stopped_survey
 
@@ -53,7 +53,7 @@ def held_and_then() -> tuple[RestorePlan, s.Stage, RestorePlan]:
     """The plan, what it holds, and the plan once that is held."""
     fleet = restore_fleet_with_units(RECREATING_UNIT)
     plan = fleet.plan(())
-    held = plan.find_stage(HOLD)
+    held = plan.find_stage(StageName.HOLD)
     assert held is not None
     fleet.do(held.steps)
     return plan, held, fleet.plan(())
@@ -63,8 +63,8 @@ def test_after_holding_the_units_a_restore_repeats_the_survey_and_proceeds() -> 
     plan, held, then = held_and_then()
     applier: Any = Recorder()
     assert working(then).block_units_and_replan(applier, held, plan) == ("seen", then)
-    assert then.find_stage(HOLD) is None
-    assert (applier.stages, applier.let_go) == ([HOLD], [])
+    assert then.find_stage(StageName.HOLD) is None
+    assert (applier.stages, applier.let_go) == ([StageName.HOLD], [])
 
 
 @pytest.mark.parametrize("why", ["the hold fails", "held by none", "other targets"])
@@ -74,7 +74,7 @@ def test_a_failed_hold_or_a_changed_plan_stops_the_restore_and_releases_the_unit
         then = plan
     elif why == "other targets":
         then = restore_fleet_with_units(RECREATING_UNIT, wiped=0).plan(("n3",))
-    applier: Any = Recorder(HOLD if why == "the hold fails" else "")
+    applier: Any = Recorder(StageName.HOLD if why == "the hold fails" else "")
     with pytest.raises(StoppedPartWay):
         working(then).block_units_and_replan(applier, held, plan)
     assert applier.let_go == ["n1", "n2", "n3"]
@@ -118,7 +118,7 @@ def test_the_unit_of_a_member_that_stops_serving_during_the_preparation_is_held_
     assert run.block_units_and_replan(applier, None, plan) == ("seen", plan)
     with pytest.raises(StoppedPartWay):
         run.run_stages(applier, plan, None)
-    assert (applier.stages[-2], applier.let_go) == (HOLD, ["n1", "n2", "n3"])
+    assert (applier.stages[-2], applier.let_go) == (StageName.HOLD, ["n1", "n2", "n3"])
 
 
 def test_snapshots_are_marked_once_the_old_cluster_is_stopped(monkeypatch) -> None:

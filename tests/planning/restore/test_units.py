@@ -10,7 +10,8 @@ from fleetrecover import steps as s
 from fleetrecover.errors import Refused
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import RestorePlan
-from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
+from fleetrecover.planning.units import TOUCHING
+from fleetrecover.steps import StageName
 from tests.planning.builders import (
     RECREATING_UNIT,
     UNHOLDABLE,
@@ -73,9 +74,21 @@ def test_a_restore_interrupted_after_any_effect_is_resumed_or_undone_with_its_un
 def test_units_are_held_after_the_preparation_and_released_one_at_a_time_before_kubernetes_starts() -> None:
     plan = restore_fleet_with_units(RECREATING_UNIT).plan(())
     assert [part.name for part in plan.stages] == [
-        *("open", "prove", "prepare", HOLD, "record", "fence", "switch", "start", "quorum", RELEASE, "kubernetes")
+        *(
+            "open",
+            "prove",
+            "prepare",
+            StageName.HOLD,
+            "record",
+            "fence",
+            "switch",
+            "start",
+            "quorum",
+            StageName.RELEASE,
+            "kubernetes",
+        )
     ]
-    release = plan.find_stage(RELEASE)
+    release = plan.find_stage(StageName.RELEASE)
     assert release is not None and len(release.lanes) == 1
     for node in ("n1", "n2", "n3"):
         steps = kinds(plan, node)

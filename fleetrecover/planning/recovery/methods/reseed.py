@@ -81,13 +81,14 @@ from fleetrecover.steps import (
     ProveSeed,
     SeedData,
     Stage,
+    StageName,
     StartNew,
     Step,
     build_stage,
 )
 
-FIRST, REST, FOLLOW = "adopt-first", "adopt", "follow"
-"""The stages that adopt new data: on the survivor, on the others, and on those that follow once a quorum is available."""
+FIRST, REST = "adopt-first", "adopt"
+"""The stages that adopt new data: on the survivor, and on the others."""
 BUILTIN_NETWORKS = frozenset({"", "host", "none", "bridge", "default"})
 """Networks that exist on every host. A container on another network starts only while that network exists."""
 
@@ -199,7 +200,7 @@ def _reseed_remaining_stage(ctx: PlanContext, targets: Sequence[SeedTarget], res
         ]
         for target in targets
     ]
-    return build_stage(FOLLOW, _("Reseed and start the remaining members"), lanes)
+    return build_stage(StageName.FOLLOW, _("Reseed and start the remaining members"), lanes)
 
 
 def _note_survivor_data_risks(ctx: PlanContext) -> None:
@@ -279,7 +280,7 @@ def _prepare_images_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | Non
                 [EnsureImage(*ctx.step_location(node), image=own.image, image_id="", source=ctx.survivor_node.name)]
             )
     names = [lane[0].node for lane in lanes]
-    return build_stage("prepare", _("Prepare {names}", names=", ".join(names)), lanes, names)
+    return build_stage(StageName.PREPARE, _("Prepare {names}", names=", ".join(names)), lanes, names)
 
 
 def _derived_definition(ctx: PlanContext, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
@@ -461,8 +462,8 @@ def _start_members_stages(
     )
     wait = AwaitQuorum(*ctx.step_location(ctx.survivor_node), nodes=tuple(hosts), else_reset=False, candidate=called)
     return [
-        build_stage("start", _("Start etcd"), lanes, hosts),
-        build_stage("quorum", _("Wait for a leader"), [[wait]], hosts),
+        build_stage(StageName.START, _("Start etcd"), lanes, hosts),
+        build_stage(StageName.QUORUM, _("Wait for a leader"), [[wait]], hosts),
     ]
 
 

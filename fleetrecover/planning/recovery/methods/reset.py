@@ -65,6 +65,7 @@ from fleetrecover.steps import (
     RaiseCommit,
     ResetInIsolation,
     Stage,
+    StageName,
     StartOriginal,
     StartRebuilt,
     Step,
@@ -105,7 +106,9 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     reset_lanes += [lane for host, lane in plan_left_out_backups(ctx).items() if host not in pending]
     planned: list[Stage | None] = [
         fence,
-        build_stage("reset", _("Reset a copy on {name}, prepare the rest", name=name), reset_lanes, essential=[name]),
+        build_stage(
+            StageName.RESET, _("Reset a copy on {name}, prepare the rest", name=name), reset_lanes, essential=[name]
+        ),
         None if pending else update_survivor_url_stage(ctx, survivor),
     ]
     planned += [
