@@ -19,6 +19,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.kept import Reserve, copy_snapshot, kept_directory, link_snapshot, read_snapshot_marks
 from fleetrecover.commands.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import join
+from fleetrecover.commands.snapshots import SnapshotFile
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import NodeFacts, Survey
@@ -93,7 +94,7 @@ def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache
 
 def _list_ahead_and_kept(
     survey: Survey, transport: Transport, cache: ReadCache, host: Host
-) -> tuple[list[SnapshotCopy], list[SnapshotCopy]]:
+) -> tuple[list[SnapshotCopy], list[SnapshotFile]]:
     """Return a host's marked snapshots that are ahead and not kept yet, the highest revision first, and its kept files.
 
     Raises StoreError, RemoteError.

@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from fleetrecover import steps as s
-from fleetrecover.apply.driver import REFUSALS, Driver, build_stage_failure_error
+from fleetrecover.apply.driver import REFUSALS, Driver, Handlers, build_stage_failure_error
 from fleetrecover.apply.handlers import RESTORE
 from fleetrecover.apply.restore import send_snapshot, trial_boot_snapshot
 from fleetrecover.apply.start import unblock_held_units
@@ -186,7 +186,8 @@ class RestoreRun:
         file = self.planner.file.path if self.planner.file is not None else None
         auth = self.planner.file is not None and self.planner.file.content.auth
         send = partial(send_snapshot, file=file, progress=self.env.progress)
-        handlers = {**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(_trial_boot_with_hint, auth=auth)}
+        boot = partial(_trial_boot_with_hint, auth=auth)
+        handlers: Handlers = {**RESTORE, s.SendSnapshot: send, s.TrialBoot: boot}
         refusals = {**REFUSALS, **commands.REFUSALS}
         return self.handle.build_driver(self.env, survey, handlers, outcomes=self.outcomes, refusals=refusals)
 
