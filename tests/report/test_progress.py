@@ -16,8 +16,8 @@ from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.progress import StageProgress, find_stage_position
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import Waits
-from tests.fakes.nodes import FakeFleet
 from fleetrecover.steps import AwaitQuorum, RemoveMember, StageName, build_stage
+from tests.fakes.nodes import FakeFleet
 
 HOSTS = ("n1", "n2", "n3")
 
