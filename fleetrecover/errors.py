@@ -42,6 +42,7 @@ from contextlib import contextmanager
 from typing import Self
 
 from fleetrecover.language import _, format_text
+from fleetrecover.next_steps import Advised, as_advice
 
 
 class FleetRecoverError(Exception):
@@ -61,15 +62,23 @@ class FleetRecoverError(Exception):
     diagnosed: object = None
     """The `Diagnosed` from which the screen is made, if a recovery ends without a plan."""
 
-    def __init__(self, message: str, *, hint: str | None = None) -> None:
+    def __init__(self, message: str, *, hint: Advised = None) -> None:
         super().__init__(message)
         self.message = message
-        self.hint = hint
+        self.next_steps = as_advice(hint)
         self.problem = message  # without the assurance that `with_nothing_changed` adds
         self.failures: Mapping[str, FleetRecoverError] = {}  # what has stopped the run on each host
         self.undoable = False  # whether the run's ending may offer `undo`
         self.guard = ""  # why the run did not continue without the hosts that have failed, as a sentence
-        self.reminder = ""  # what the operator must do whatever has failed; the ending prints it last
+
+    @property
+    def hint(self) -> str | None:
+        """The text of `next_steps`."""
+        return self.next_steps.text or None
+
+    @hint.setter
+    def hint(self, advised: Advised) -> None:
+        self.next_steps = as_advice(advised)
 
     def record_failures(self, failures: Mapping[str, FleetRecoverError], *, undoable: bool = False) -> Self:
         """Record the failures that have stopped a run, and return the error. Their advice replaces `hint` in the ending."""
@@ -78,7 +87,7 @@ class FleetRecoverError(Exception):
         return self
 
     @classmethod
-    def with_nothing_changed(cls, problem: str, *, hint: str | None = None) -> Self:
+    def with_nothing_changed(cls, problem: str, *, hint: Advised = None) -> Self:
         """Return the error with the assurance that nothing was changed. A run that is under way shows only `problem`."""
         error = cls(_("{message}; nothing was changed", message=problem), hint=hint)
         error.problem = problem
@@ -103,7 +112,7 @@ class FormatError(InputError):
     `offset` is the byte in the file `source` at which the problem was detected.
     """
 
-    def __init__(self, message: str, *, source: str = "", offset: int | None = None, hint: str | None = None) -> None:
+    def __init__(self, message: str, *, source: str = "", offset: int | None = None, hint: Advised = None) -> None:
         place = source if offset is None else _("{source} at offset {offset}", source=source or "input", offset=offset)
         super().__init__(format_text("{}: {}", place, message) if place else message, hint=hint)
         self.source = source
@@ -173,7 +182,7 @@ class RemoteError(FleetRecoverError):
     kind = "remote"
     code = 12
 
-    def __init__(self, host: str, message: str, *, hint: str | None = None) -> None:
+    def __init__(self, host: str, message: str, *, hint: Advised = None) -> None:
         super().__init__(format_text("{}: {}", host, message), hint=hint)
         self.host = host
         self.reason = message
@@ -219,7 +228,7 @@ class CommandFailed(RemoteError):
 
     kind = "command"
 
-    def __init__(self, host: str, message: str, *, exit_code: int, stderr: str = "", hint: str | None = None) -> None:
+    def __init__(self, host: str, message: str, *, exit_code: int, stderr: str = "", hint: Advised = None) -> None:
         super().__init__(host, message, hint=hint)
         self.exit_code = exit_code
         self.stderr = stderr
@@ -259,7 +268,7 @@ class OddAnswer(RemoteError, FormatError):
     kind = "answer"
     code = 12
 
-    def __init__(self, host: str, message: str, *, source: str = "", hint: str | None = None) -> None:
+    def __init__(self, host: str, message: str, *, source: str = "", hint: Advised = None) -> None:
         RemoteError.__init__(self, host, message, hint=hint)
         self.source = source
         self.offset = None
@@ -270,11 +279,8 @@ class OddAnswer(RemoteError, FormatError):
         if isinstance(error, OddAnswer):
             return error
         prefix = "" if not query or query in error.source else f"{query}: "
-        return cls(host, prefix + error.message, source=query or error.source, hint=error.hint)
+        return cls(host, prefix + error.message, source=query or error.source, hint=error.next_steps)
 
-
-SAME_COMMAND = _("the same command again")
-"""The value of the field `{again}`, in advice that is also shown after a finished run. There `recover` takes its place."""
 
 AGAIN = _("check the nodes with `fleetrecover survey`, then run the same command again to resume")
 

@@ -11,7 +11,6 @@ import functools
 import inspect
 import os
 import shlex
-import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -19,6 +18,7 @@ from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Degraded, InputError, QuorumLost, UsageError
 from fleetrecover.language import _, detect_language, set_language, translate
+from fleetrecover.next_steps import as_advice
 from fleetrecover.remote.fab import (
     is_dry_run,
     make_fabric_task,
@@ -26,7 +26,7 @@ from fleetrecover.remote.fab import (
     read_prompted_secrets,
     set_task_list_order,
 )
-from fleetrecover.report.advice import add_inventory_option
+from fleetrecover.report.ending import print_next_steps
 
 Text = str | None
 
@@ -38,7 +38,7 @@ def run_fleetrecover(inventory: Text, *words: str, next_task: str = "") -> None:
         front.append("--verbose")  # prints each step's commands
     code = root.run_command_line([*front, *words])
     if next_task and code in (0, Degraded.code, QuorumLost.code):
-        print(add_inventory_option(translate(_("next: `fab {task}`", task=next_task)), inventory), file=sys.stderr)
+        print_next_steps(settings.err, as_advice(f"`fab {next_task}`"))
     if code:
         raise SystemExit(code)
 

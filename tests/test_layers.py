@@ -35,7 +35,20 @@ LAYERS = (
         "runtime",
         "commands",
     ),
-    *("facts", "systemd", "docker", "etcd", "model", "util", "limits", "bounds", "errors", "language", "__init__"),
+    *(
+        "facts",
+        "systemd",
+        "docker",
+        "etcd",
+        "model",
+        "util",
+        "limits",
+        "bounds",
+        "errors",
+        "next_steps",
+        "language",
+        "__init__",
+    ),
 )
 """From top to bottom. A layer imports only from itself and from those after it."""
 

@@ -171,7 +171,7 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     monkeypatch.setattr("fleetrecover.flows.recovery.single_step.was_plan_confirmed_earlier", lambda _: was_confirmed)
     assert root.run_command_line(["step", "fence", "--yes", survey.fleet.cluster]) == 0
     shown = capsys.readouterr()
-    assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (back up the data, on n1)\n"
+    assert shown.out == "fence: done on n1, n2, n3\n\nNext: back up the data, on n1:\n    fab keep-data\n"
     assert "fab fence, of run r1: quorum-lost" in shown.err
     assert "n1: stop and fence etcd" not in shown.err, "a step is printed only when it ends"
     assert ("Data loss:" in shown.err) is not was_confirmed
@@ -196,7 +196,7 @@ def test_typing_each_suggested_task_completes_the_runbook(version, joining) -> N
         assert chosen, f"after {typed}: {task} can do nothing, first comes {first}"
         fleet.do(chosen)
         typed.append(task)
-        told = re.search(r"next: `fab ([a-z-]+)`", single_step.describe_next_command(plan, chosen))
+        told = re.search(r": `fab ([a-z-]+)`", single_step.describe_next_command(plan, chosen))
         if told is None:
             break
         task = told.group(1)
@@ -250,12 +250,12 @@ def test_read_only_tasks_also_name_the_next_task(
     monkeypatch.setattr(settings, "_consoles", {})
     with acted(Situation(lost(wiped=1, dead=1).survey())):
         tasks.survey.body(None)
-        assert capsys.readouterr().err.endswith("next: `fab diagnose`\n")
+        assert capsys.readouterr().err.endswith("Next:\n    fab diagnose\n")
         with pytest.raises(SystemExit):
             tasks.diagnose.body(None, dead="n3")
         assert capsys.readouterr().out.endswith("begins the recovery:\n    fab fence --dead n3\n")
         tasks.plan.body(None, dead="n3")
-        assert "next: `fab fence --dead n3` (record run state, on n1)\n" in capsys.readouterr().err
+        assert "Next: record run state, on n1:\n    fab fence --dead n3\n" in capsys.readouterr().err
 
 
 def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path, monkeypatch) -> None:

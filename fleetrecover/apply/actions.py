@@ -13,9 +13,10 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.diagnosis.advice import pull_image_advice
-from fleetrecover.errors import SAME_COMMAND, CommandFailed, InputError
+from fleetrecover.errors import CommandFailed, InputError
 from fleetrecover.inventory.rke_state import extract_etcd_certificates
 from fleetrecover.language import _, format_text, pluralize
+from fleetrecover.next_steps import then_again
 from fleetrecover.survey import rke_state
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.parsing import load_json
@@ -62,7 +63,7 @@ def ensure_image(driver: Driver, step: s.EnsureImage) -> str:
 def _missing_image_error(driver: Driver, step: s.EnsureImage, reason: str) -> CommandFailed:
     """Return the failure of the host that lacks the image, with the command that fetches it there."""
     fetch = pull_image_advice(driver.survey, driver.survey.node(step.node), step.image)
-    hint = _("{fetch}, then run {again}", fetch=fetch, again=SAME_COMMAND)
+    hint = then_again(fetch, is_routine=True)
     return CommandFailed(step.node, reason, exit_code=1, hint=hint)
 
 

@@ -24,6 +24,7 @@ from fleetrecover.errors import CommandFailed, FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import parse_member_add
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.language import _
+from fleetrecover.next_steps import Advice
 from fleetrecover.remote import MEMBER_ADD_POLICY, PROMOTE_POLICY, Policy
 from fleetrecover.runtime import runtime_name_of
 from fleetrecover.survey.collect import take_survey
@@ -199,7 +200,7 @@ def free_database_space(driver: Driver, step: s.FreeSpace) -> str:
     return _("{size:,.0f} MB", size=size / 1e6)
 
 
-def _full_quota_advice(driver: Driver, name: str, size: int) -> str:
+def _full_quota_advice(driver: Driver, name: str, size: int) -> Advice:
     driver.events.note(_("{node}: reading the keys to see what fills the quota", node=name))
     survey = take_survey(driver.survey.fleet, driver.transport, logs=False)  # this run may have started the members
     node = survey.node(name)

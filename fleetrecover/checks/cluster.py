@@ -22,11 +22,7 @@ def build_catch_all_check(other_checks: Collection[Check]) -> Check:
         found = [each for each in observed.findings if each.code not in claimed]
         bad = any(each.severity is not Severity.INFO for each in observed.findings)
         if diagnosis.verdict is not Verdict.HEALTHY and not bad:
-            found.append(
-                NOT_HEALTHY.build_finding(
-                    None, verdict=diagnosis.verdict_word, why=diagnosis.why, advice=observed.conclusion.next
-                )
-            )
+            found.append(NOT_HEALTHY.build_finding(None, verdict=diagnosis.verdict_word, why=diagnosis.why))
         return found
 
     return Check("cluster", _("cluster health"), unclaimed_findings)

@@ -29,9 +29,7 @@ def with_kubernetes_health(conclusion: Conclusion, health: kubernetes.Kubernetes
         "etcd is healthy, but Kubernetes needs attention ({check})", check=", ".join(check.name for check in failed)
     )
     diagnosis = replace(diagnosis, verdict=Verdict.DEGRADED, why=why)
-    return replace(
-        conclusion, diagnosis=diagnosis, verification=verification, next=_("Next: {advice}.", advice=failed[0].hint)
-    )
+    return replace(conclusion, diagnosis=diagnosis, verification=verification)
 
 
 def has_api_server(conclusion: Conclusion) -> bool:

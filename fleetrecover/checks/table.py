@@ -21,8 +21,10 @@ from fleetrecover.checks.base import Check, Observed, build_check_from_codes
 from fleetrecover.checks.without import Without
 from fleetrecover.diagnosis.finding import Finding, Severity, sort_by_severity
 from fleetrecover.diagnosis.result import Verdict
+from fleetrecover.endings.next import decide_steps_after_checks
 from fleetrecover.facts import UNKNOWN_DATA_DIR, UNMOUNTED, UNREAD, NodeFacts
 from fleetrecover.language import _
+from fleetrecover.next_steps import Advice
 
 ALARMS = build_check_from_codes("alarms", _("alarms and authentication"))
 
@@ -112,6 +114,12 @@ class CheckReport:
     def findings(self) -> tuple[Finding, ...]:
         """All findings, worst first."""
         return sort_by_severity(found for each in self.checked for found in each.findings)
+
+    @property
+    def next_steps(self) -> Advice:
+        """The steps of `diagnose`, and then those for each other problem."""
+        found = {each.check.title: each.findings for each in self.checked}
+        return decide_steps_after_checks(self.observed.survey, self.observed.conclusion.diagnosis, found)
 
     @property
     def exit_code(self) -> int:

@@ -17,6 +17,7 @@ import typer
 from fleetrecover.cli.questions import ask_until_valid_answer, describe_wrong_cluster_name
 from fleetrecover.errors import Degraded, FleetRecoverError, NotConfirmed, Refused, RemoteError, Undetermined
 from fleetrecover.language import _, pluralize
+from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
 from fleetrecover.util.signals import remove_stale_scratch_dirs
@@ -257,8 +258,11 @@ def is_stdout_utf8() -> bool:
     return codecs.lookup(sys.stdout.encoding or "utf-8").name == "utf-8"
 
 
-def print_json(document: dict[str, Any]) -> None:
-    """Print the command's single JSON document."""
+def print_json(document: dict[str, Any], advice: Advice = NO_ADVICE) -> None:
+    """Print the command's single JSON document, with its `next_steps`."""
+    from fleetrecover.report.next_steps import next_steps_document
+
+    document = document | {"next_steps": next_steps_document(advice, settings.inventory)}
     # A JSON reader expects UTF-8, and ASCII is valid as that in every locale.
     sys.stdout.write(dump_safe_json(document, indent=2, ensure_ascii=not is_stdout_utf8()) + "\n")
 

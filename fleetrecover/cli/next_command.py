@@ -15,7 +15,7 @@ from fleetrecover.cli.questions import describe_wrong_host_list
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggested_commands
-from fleetrecover.endings.triage import end_with_advice
+from fleetrecover.endings.triage import Ending
 from fleetrecover.errors import (
     Degraded,
     FleetRecoverError,
@@ -31,6 +31,7 @@ from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import Confirm, RecoverEnvironment
 from fleetrecover.language import _, ngettext
 from fleetrecover.model import Fleet, Host
+from fleetrecover.next_steps import NO_ADVICE
 from fleetrecover.planning.left_out import second_cluster_note
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport
@@ -75,7 +76,7 @@ def _recover_or_run_suggestion(env: RecoverEnvironment, options: RecoverOptions)
         dead, survivor = options.dead | set(command.dead), command.survivor or options.survivor
         return _recover_or_run_suggestion(env, replace(options, dead=dead, survivor=survivor))
     except NotConfirmed as cancelled:
-        cancelled.hint = refusal.hint
+        cancelled.next_steps = refusal.next_steps
         # Exit code 12 would say that voters are unaccounted for, after the operator has declared them dead.
         if not (only_declares_dead and isinstance(refusal, Undetermined)):
             cancelled.code = refusal.code
@@ -86,8 +87,8 @@ def _recover_or_run_suggestion(env: RecoverEnvironment, options: RecoverOptions)
 
 def _run_undelete_after_repair(repair: RecoveryReport, undelete: Rerun) -> int:
     """Print a repair's result, run its `undelete`, and print what is then left to do. Return the exit code."""
-    print_recovery_report(settings.out, replace(repair, next=""), verbose=settings.verbose)
-    code, left = 0, repair.next
+    print_recovery_report(settings.out, replace(repair, next_steps=NO_ADVICE), verbose=settings.verbose)
+    code, left = 0, repair.next_steps
     try:
         code, left = _run_suggested_command(undelete), repair.after_undelete
     except NotConfirmed:
@@ -96,7 +97,7 @@ def _run_undelete_after_repair(repair: RecoveryReport, undelete: Rerun) -> int:
         # Its exit code would say that nothing was changed, although the repair has run.
         print_message(_("No key was brought back: {problem}", problem=refusal.problem))
     finally:
-        print_ending(settings.out, end_with_advice("", left))
+        print_ending(settings.out, Ending(cause="", advice=left))
     return code or repair.exit_code
 
 

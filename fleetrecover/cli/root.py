@@ -254,15 +254,17 @@ def find_command_name(words: Sequence[str]) -> str:
 
 def report_error(error: FleetRecoverError) -> int:
     """Print an error to stderr, and with `--json` also to stdout. Return its exit code."""
+    from fleetrecover.report.ending import print_ending
+    from fleetrecover.report.refusal import end_with_error
+
     settings.lines.write("error", message=error.message, hint=error.hint, exit_code=error.code)
+    # The findings' advice would lead away from `fab`.
+    ending = end_with_error(error, verbose=settings.verbose, with_findings=settings.fab_options is None)
     if settings.json:
         from fleetrecover.records.documents import error_document
 
-        print_json(error_document(error))
-    from fleetrecover.report.refusal import print_error
-
-    # The findings' advice would lead away from `fab`.
-    print_error(settings.err, error, verbose=settings.verbose, with_findings=settings.fab_options is None)
+        print_json(error_document(error), ending.advice)
+    print_ending(settings.err, ending)
     return error.code
 
 

@@ -38,7 +38,7 @@ def is_data_dir_read_only(node: NodeFacts) -> bool:
 
 
 def is_blocked_by_full_disk(node: NodeFacts) -> bool:
-    """Return whether the filesystem has no room for an etcd that has exited with an error, or has yet to create its files.
+    """Return whether the filesystem has no room for an etcd that has failed, or has yet to create its files.
 
     The free space alone does not rule out an etcd that has its files, because root may write in a reserve beyond it.
     """
@@ -46,7 +46,8 @@ def is_blocked_by_full_disk(node: NodeFacts) -> bool:
     is_empty = data is not None and not data.has_member and not data.forbidden and data.absent is None
     # The run reuses the space of its own copies.
     is_staging = any(run_dir.has_moved_data for run_dir in node.open_run_dirs())
-    return ((is_empty and not is_staging) or bool(node.last_error)) and _lacks_space(node)
+    has_failed = bool(node.last_error) or any(each.error and not each.is_running for each in node.containers)
+    return ((is_empty and not is_staging) or has_failed) and _lacks_space(node)
 
 
 def _lacks_space(node: NodeFacts) -> bool:

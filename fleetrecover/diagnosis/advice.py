@@ -21,15 +21,20 @@ from fleetrecover.cluster.supervisors import units_recreating_container, units_r
 from fleetrecover.cluster.symptoms import NOSPACE
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.suggestions import (
+    ANY_ADDRESS,
+    RECOVER,
+    OnHost,
+    Rerun,
+    recover_command_with_survivor,
+    render_advice,
+)
 from fleetrecover.errors import Refused
 from fleetrecover.facts import TOO_SLOW, Container, DataDir, NodeFacts, Problem, Sighting, Supervisor, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext
 from fleetrecover.model import WAIT_LONGER, Fleet, Host
 from fleetrecover.runtime import manual, manual_commands_of, runtime_name_of, runtime_of, uses_systemd_unit
 
-_ANY = "0.0.0.0"
-"""The placeholder for a host's address while lines are compared."""
 _HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 
 RESTORE_FILE_OR_URL = _(
@@ -84,13 +89,11 @@ def is_rke(survey: Survey) -> bool:
     return any("io.rancher.rke.container.name" in each.labels for node in survey.nodes for each in node.containers)
 
 
-def rke_alternative_advice(missing: Sequence[str]) -> str:
-    """Return the line that offers RKE's own way back for hosts that are not members, and says where its steps are."""
+def describe_rebuild_by_rke(missing: Sequence[str]) -> str:
+    """Return the line on RKE's own way back for hosts that are not members, which says where its steps are."""
     return ngettext(
-        "To let Rancher or RKE rebuild {missing} instead, first remove it there and move its data away "
-        "(steps: `fleetrecover diagnose -v`).",
-        "To let Rancher or RKE rebuild {missing} instead, first remove them there and move their data away "
-        "(steps: `fleetrecover diagnose -v`).",
+        "To let Rancher or RKE rebuild {missing}, first remove it there and move its data away (steps: diagnose -v).",
+        "To let Rancher or RKE rebuild {missing}, first remove them there and move their data away (steps: diagnose -v).",
         len(missing),
         missing=", ".join(missing),
     )
@@ -136,15 +139,11 @@ def format_ssh_lines(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list
     >>> format_ssh_lines(Fleet("prod", ()), stop)
     ['for host in 10.0.0.1 10.0.0.2; do ssh $host "systemctl stop etcd"; done']
     """
-    alike: dict[str, list[tuple[Host, str]]] = {}
+    alike: dict[str, list[OnHost]] = {}
     for host, command in commands:
-        alike.setdefault(format_ssh_line(fleet, replace(host, address=_ANY), command), []).append((host, command))
-    lines = []
-    for line, same_line in alike.items():
-        hosts = " ".join(host.address for host, _ in same_line)
-        loop = f"for host in {hosts}; do {line.replace(_ANY, '$host')}; done"
-        lines.append(loop if len(same_line) > 1 else format_ssh_line(fleet, *same_line[0]))
-    return lines
+        for_any_host = format_ssh_line(fleet, replace(host, address=ANY_ADDRESS), command)
+        alike.setdefault(for_any_host, []).append(OnHost(fleet, host, command))
+    return [same[0].in_loop_over([each.host for each in same]) if same[1:] else str(same[0]) for same in alike.values()]
 
 
 def format_etcdctl_line(survey: Survey, node: NodeFacts, *subcommands: str) -> str:

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from shlex import quote
 
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments, ssh_responds
 from fleetrecover.cluster.distributions import server_directory_with_foreign_ca
@@ -82,7 +81,7 @@ def diagnose(survey: Survey, options: RecoverOptions) -> Diagnosis:
         found = _suggest_dead_for_silent_voters(survey, options, found)
     findings = tuple(_repeat_options_in_advice(each, options) for each in found.findings)
     cause = _repeat_options_in_advice(found.cause, options) if found.cause is not None else None
-    return replace(found, findings=findings, cause=cause, options=_format_options_to_repeat(options))
+    return replace(found, findings=findings, cause=cause, command=_build_recover_command(options))
 
 
 def _prioritize_absent_disk(survey: Survey, found: Diagnosis) -> Diagnosis:
@@ -93,9 +92,9 @@ def _prioritize_absent_disk(survey: Survey, found: Diagnosis) -> Diagnosis:
     advice = render_advice(
         "{mount}. Only if that disk is given up: {choose}", mount=absent.advice, choose=conflict.advice
     )
-    cause = replace(absent, advice=advice, sides=conflict.sides)
+    cause = replace(absent, sides=conflict.sides).with_advice(advice)
     others = [each for each in found.findings if each not in (absent, conflict)]
-    findings = sort_by_severity([cause, replace(conflict, advice=""), *others])
+    findings = sort_by_severity([cause, conflict.with_advice(), *others])
     return replace(found, cause=cause, why=cause.message, findings=findings)
 
 
@@ -175,15 +174,10 @@ def _dead_arguments(options: RecoverOptions) -> tuple[str, ...]:
     return tuple(sorted(spelling.get(name, name) for name in options.dead))
 
 
-def _format_options_to_repeat(options: RecoverOptions) -> str:
-    """Return the options that a command needs to act on this diagnosis."""
-    dead = "".join(f" --dead {quote(word)}" for word in _dead_arguments(options))
-    salvage = (f" --base {quote(options.base)}" if options.base else "") + (
-        " --accept-damage" if options.accept_damage else ""
-    )
-    survivor = f" --survivor {quote(options.survivor)}" if options.survivor else ""
-    bump = f" --bump-revision {options.bump}" if options.bump else ""
-    return dead + salvage + survivor + bump
+def _build_recover_command(options: RecoverOptions) -> Rerun:
+    """Return the command that acts on this diagnosis."""
+    survivor = ("--survivor", options.survivor) if options.survivor else ()
+    return replace(RECOVER, dead=_dead_arguments(options), typed=(*survivor, *_other_recover_arguments(options)))
 
 
 def _repeat_options_in_advice(finding: Finding, options: RecoverOptions) -> Finding:
@@ -198,8 +192,8 @@ def _repeat_options_in_advice(finding: Finding, options: RecoverOptions) -> Find
             command = replace(command, arguments=recover_command_with_survivor(options.survivor).arguments)
         return replace(command, typed=typed) if len(command.arguments) == 1 or command.survivor else command
 
-    advice = map_fields(finding.advice, add_operator_options) if typed or options.survivor else finding.advice
-    return replace(finding, advice=add_dead_to_commands(advice, _dead_arguments(options)))
+    advice = finding.next_steps.map_fields(add_operator_options) if typed or options.survivor else finding.next_steps
+    return finding.with_advice(add_dead_to_commands(advice, _dead_arguments(options)))
 
 
 def _other_recover_arguments(options: RecoverOptions) -> tuple[str, ...]:
@@ -241,7 +235,7 @@ def _suggest_dead_for_silent_voters(survey: Survey, options: RecoverOptions, fou
     advice = render_advice(
         "make {hosts} reachable; or, if powered off, {choose}", hosts=", ".join(silent), choose=choose
     )
-    cause = replace(conflict, advice=advice, hosts=silent)
+    cause = replace(conflict, hosts=silent).with_advice(advice)
     return replace(found, cause=cause, findings=tuple(cause if each == conflict else each for each in found.findings))
 
 

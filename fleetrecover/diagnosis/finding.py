@@ -7,10 +7,10 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 
 from fleetrecover.diagnosis.suggestions import render_advice
-from fleetrecover.errors import SAME_COMMAND
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.language.message import Message, PluralTemplate, ngettext
+from fleetrecover.next_steps import NO_ADVICE, Advice, Advised, NextStep, as_advice
 
 
 class Severity(StrEnum):
@@ -33,7 +33,7 @@ class Finding:
     node: str | None
     code: str
     message: str
-    advice: str = ""
+    next_steps: Advice = NO_ADVICE
     waits: bool = False
     sides: tuple[tuple[str, ...], ...] = field(default=(), compare=False, repr=False)
     _: KW_ONLY
@@ -41,9 +41,29 @@ class Finding:
     # the hosts whose own findings it quotes
     hosts: tuple[str, ...] = field(default=(), compare=False, repr=False)
 
+    @property
+    def advice(self) -> str:
+        """The text of `next_steps`."""
+        return self.next_steps.text
+
+    @property
+    def declared(self) -> FindingType:
+        return finding_type_of(self.code)
+
+    @property
+    def is_fault(self) -> bool:
+        """Whether it can be the reason why a member is down, or the cluster degraded."""
+        return self.declared.degrades if self.severity is Severity.WARNING else self.severity is Severity.ERROR
+
+    def with_advice(self, *advised: Advised) -> Finding:
+        return replace(self, next_steps=as_advice(*advised))
+
 
 Rule = Callable[[Survey], Iterable[Finding]]
 """A function that yields the findings of one subject. Each file in `rules/` lists its own in `RULES`."""
+
+Explains = Callable[[Survey, Finding, Finding], bool]
+"""A function that says whether its last finding explains the first, which is then only a symptom."""
 
 _TYPES: dict[str, FindingType] = {}
 
@@ -52,15 +72,15 @@ _TYPES: dict[str, FindingType] = {}
 class FindingType:
     """A kind of finding: its code, its text and its consequences. Declare it once, beside the rule that raises it.
 
-    `message` and `advice` are templates with named fields, marked with `N_`. `{node}`, `{recover}` and `{again}` are
-    always set.
+    `message` and `advice` are templates with named fields, marked with `N_`. `{node}` and `{recover}` are always
+    set. Advice that removes an obstacle is declared with `then_recover` or `then_again`.
     """
 
     code: str
     """Appears in JSON output, so it never changes once released."""
     severity: Severity
     message: str
-    advice: str = ""
+    advice: str | NextStep = ""
     _: KW_ONLY
     check: str = "cluster"
     """The row of `fleetrecover check` that shows it."""
@@ -76,6 +96,24 @@ class FindingType:
     """See `Finding.waits`."""
     headline: bool = False
     """Whether it is the cause of the outage if it blocks the recovery, and so is shown beside the verdict."""
+    symptom_of: Explains | None = None
+    """Which other findings explain it. A screen then only counts it."""
+    always_shown: bool = False
+    """Whether no screen may hide it, because nothing else would tell the operator."""
+    is_caution: bool = False
+    """Whether its advice is no step, and is shown as part of the message."""
+    can_wait: bool = False
+    """Whether its advice comes after every step that gets a member back."""
+    lacks_access: bool = False
+    """Whether it says why a host or its container runtime could not be queried."""
+    lacks_member: bool = False
+    """Whether it only says that a member is missing."""
+    lacks_survivor: bool = False
+    """Whether it says that no member's data can be used, and quotes the warnings about its `hosts`."""
+    prevents_start: bool = False
+    """Whether a start of that member would fail, although `recover` may try it."""
+    is_data_loss: bool = False
+    """Whether the row on data loss shows it, if the choice of the survivor has missing members."""
     primary: bool = field(default=True, repr=False)
     """False for a variant, which does not register its code."""
 
@@ -87,7 +125,12 @@ class FindingType:
             )
 
     def with_wording(
-        self, message: str, advice: str | None = None, *, severity: Severity | None = None, waits: bool | None = None
+        self,
+        message: str,
+        advice: str | NextStep | None = None,
+        *,
+        severity: Severity | None = None,
+        waits: bool | None = None,
     ) -> FindingType:
         """Return a type with the same code and consequences, and another wording. What is not given is inherited."""
         return replace(
@@ -106,7 +149,7 @@ class FindingType:
         /,
         *,
         severity: Severity | None = None,
-        advice: str | None = None,
+        advice: Advised = None,
         **fields: object,
     ) -> Finding:
         """Return a finding about a node, or about the whole cluster if `node` is None.
@@ -114,13 +157,20 @@ class FindingType:
         `number` selects the singular or plural of a message that was declared with `NN_`.
         Pass `severity` or `advice` where they depend on the state of the cluster. Build such advice with `render_advice`.
         """
-        fields = {"node": node, "again": SAME_COMMAND, **fields}
-        advice = render_advice(self.advice, **fields) if advice is None else advice
+        fields = {"node": node, **fields}
+        if advice is None:
+            advice = self.advice
+            if isinstance(advice, NextStep):
+                advice = replace(advice, sentence=render_advice(advice.sentence, **fields))
+            else:
+                advice = render_advice(advice, **fields)
         if isinstance(self.message, PluralTemplate):
             message = ngettext(self.message, self.message.plural, number, **fields)
         else:
             message = Message(self.message, **fields)
-        return Finding(severity or self.severity, node, self.code, message, advice, self.waits, headline=self.headline)
+        return Finding(
+            severity or self.severity, node, self.code, message, as_advice(advice), self.waits, headline=self.headline
+        )
 
 
 def finding_type_of(code: str) -> FindingType:

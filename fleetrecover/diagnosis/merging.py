@@ -5,11 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from fleetrecover.diagnosis.finding import Finding
-from fleetrecover.diagnosis.suggestions import widen_advice_to_hosts
+from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.language import format_text
+from fleetrecover.language.message import iter_field_values, map_fields
+from fleetrecover.next_steps import Advice, CommandForHost, NextStep
 
 
 def prefix_with_host(host: str | None, text: str) -> str:
@@ -32,40 +35,75 @@ def merge_similar_findings(findings: Sequence[Finding]) -> list[Finding]:
     distinct: dict[str, Finding] = {}
     for finding in findings:
         earlier = distinct.setdefault(describe_finding(finding), finding)
-        if finding.advice and not earlier.advice:
+        if finding.next_steps and not earlier.next_steps:
             distinct[describe_finding(finding)] = finding
-    alike: dict[tuple[str, str], list[Finding]] = {}
+    alike: dict[tuple[str, Advice], list[Finding]] = {}
     for finding in distinct.values():
-        alike.setdefault((_reason_of(finding), _advice_for_any_host(finding)), []).append(finding)
-    merged = []
-    for same in alike.values():
-        finding = _widen_to_hosts(same)
-        message = format_text("{}: {}", finding.node, _reason_of(same[0])) if len(same) > 1 else finding.message
-        merged.append(replace(finding, message=message))
-    return merged
+        for_any_host = finding.next_steps.map_fields(partial(_widen_field, finding.node, ["HOST"]))
+        alike.setdefault((_reason_of(finding), for_any_host), []).append(finding)
+    return [_merge_findings(same) if len(same) > 1 else same[0] for same in alike.values()]
 
 
-def merge_advice(findings: Sequence[Finding]) -> list[Finding]:
-    """Return one finding for each advice. Its `node` lists the hosts that the advice is for."""
-    alike: dict[str, list[Finding]] = {}
-    for finding in findings:
-        # Advice that several hosts have word for word is about the cluster, even if it names one of them.
-        is_shared = any(each.advice == finding.advice and each.node != finding.node for each in findings)
-        alike.setdefault(finding.advice if is_shared else _advice_for_any_host(finding), []).append(finding)
-    return [_widen_to_hosts(same) for same in alike.values()]
+def _merge_findings(same: Sequence[Finding]) -> Finding:
+    first, hosts = same[0], list(dict.fromkeys(each.node for each in same if each.node))
+    if any(each.next_steps != first.next_steps for each in same):
+        first = first.with_advice(first.next_steps.map_fields(partial(_widen_field, first.node, hosts)))
+    return replace(first, node=", ".join(hosts), message=format_text("{}: {}", ", ".join(hosts), _reason_of(first)))
 
 
 def _reason_of(finding: Finding) -> str:
     return strip_host_prefix(finding.node, finding.message) if finding.node else finding.message
 
 
-def _advice_for_any_host(finding: Finding) -> str:
-    return widen_advice_to_hosts(finding.advice, finding.node, ["HOST"])
+def steps_of(finding: Finding) -> list[NextStep]:
+    """Return the steps of a finding, with its host."""
+    hosts = (finding.node,) if finding.node else ()
+    return [replace(step, hosts=step.hosts or hosts) for step in finding.next_steps.steps]
 
 
-def _widen_to_hosts(same: Sequence[Finding]) -> Finding:
-    first, hosts = same[0], list(dict.fromkeys(each.node for each in same if each.node))
-    advice = first.advice
-    if any(each.advice != advice for each in same):
-        advice = widen_advice_to_hosts(advice, first.node, hosts)
-    return replace(first, node=", ".join(hosts) or None, advice=advice)
+def merge_steps(steps: Sequence[NextStep]) -> list[NextStep]:
+    """Return one step for those that differ only in their host."""
+    alike: dict[str, list[NextStep]] = {}
+    for step in steps:
+        # A sentence that several hosts have word for word is about the cluster, even if it names one of them.
+        is_shared = any(each.sentence == step.sentence and each.hosts != step.hosts for each in steps)
+        alike.setdefault(step.sentence if is_shared else _sentence_for_any_host(step), []).append(step)
+    return list(map(_merge_steps, alike.values()))
+
+
+def _sentence_for_any_host(step: NextStep) -> str:
+    def hide_host(value: object) -> object:
+        if isinstance(value, CommandForHost):
+            return "COMMAND"
+        if isinstance(value, OnHost) and step.hosts == (value.host.name,):
+            return replace(value, host=replace(value.host, address="HOST"))
+        return _widen_field(", ".join(step.hosts), ["HOST"], value)
+
+    return map_fields(step.sentence, hide_host) if step.hosts else step.sentence
+
+
+def _merge_steps(same: Sequence[NextStep]) -> NextStep:
+    first, hosts = same[0], tuple(dict.fromkeys(host for each in same for host in each.hosts))
+
+    def widen(value: object) -> object:
+        if isinstance(value, CommandForHost):
+            fields = (field for each in same for field in iter_field_values(each.sentence))
+            return " && ".join(dict.fromkeys(field for field in fields if isinstance(field, CommandForHost)))
+        if isinstance(value, OnHost) and first.hosts == (value.host.name,):
+            return value.in_loop_over([value.fleet.host(name) for name in hosts])
+        return _widen_field(", ".join(first.hosts), hosts, value)
+
+    if all(each.sentence == first.sentence for each in same):
+        return replace(first, hosts=hosts)
+    return replace(first, sentence=map_fields(first.sentence, widen), hosts=hosts)
+
+
+def _widen_field(host: str | None, hosts: Sequence[str], value: object) -> object:
+    """Return a field of the advice about one host as that of the advice about several."""
+    if isinstance(value, Rerun) and host in value.dead:
+        return replace(value, dead=(*(name for name in value.dead if name != host), *hosts))
+    return ", ".join(hosts) if host and value == host else value
+
+
+def label_with_hosts(step: NextStep) -> NextStep:
+    return replace(step, sentence=prefix_with_host(", ".join(step.hosts), step.sentence))

@@ -81,7 +81,6 @@ from fleetrecover.diagnosis.rules.versions import recheck_images_for_survivor
 from fleetrecover.diagnosis.suggestions import render_advice
 from fleetrecover.facts import IN_CONTAINER, RESEED, UNKNOWN_DATA_DIR, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text, ngettext
-from fleetrecover.language.message import join_clauses
 from fleetrecover.survivor.accounting import (
     find_unaccounted_voters,
     find_unqueried_quorum,
@@ -319,8 +318,8 @@ def _unreachable_voters_finding(
         return missing
     causes = [runtime_down_finding(survey, node) for node in without_engine]
     message = join_host_messages({node.name: each.message for node, each in zip(without_engine, causes, strict=True)})
-    advice = join_clauses(each.advice for each in causes)
-    return replace(missing, message=message, advice=advice, headline=True)
+    cures = (each.next_steps for each in causes)
+    return replace(missing, message=message, headline=True).with_advice(*cures)
 
 
 def _choose_runnable_survivor(
@@ -673,7 +672,7 @@ def _block_for_missing_new_voters(
             advice=cause.advice,
             method=run.method,
         )
-    return build_blocked_diagnosis(replace(cause, node=None, advice=kept), known, choice, found, run)
+    return build_blocked_diagnosis(replace(cause, node=None).with_advice(kept), known, choice, found, run)
 
 
 def _survivor_choice_of_run(run: ActiveRun) -> Choice:

@@ -12,7 +12,7 @@ from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.kubernetes.losses import REGISTRY
 from fleetrecover.language import _, format_text, join_text, pluralize
-from fleetrecover.language.message import join_paragraphs, mark_as_fact
+from fleetrecover.next_steps import Advice, NextStep
 from fleetrecover.runtime import is_rancher, manual, runtime_name_of, runtime_of
 from fleetrecover.util.text import escape_control_chars
 
@@ -51,7 +51,7 @@ def _key_group_prefix(key: bytes) -> bytes:
     return b"".join(name + b"/" for name in directories[:depth])
 
 
-def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) -> str:
+def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) -> Advice:
     """Return the advice for a member whose database still has `size` bytes after its defragmentation."""
     lines = []
     quota = (size * 3 // 2 // _GIB + 1) * _GIB  # whole GiB, with room to grow by half
@@ -77,8 +77,8 @@ def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) ->
         )
     )
     lines.append(_("Make one of these changes, then run the same command again"))
-    largest = mark_as_fact(join_text("\n", _format_key_usage(usage)))
-    return join_paragraphs([largest, *lines], separator="\n")
+    largest = join_text("\n", _format_key_usage(usage))
+    return Advice(facts=(largest,), steps=(NextStep(join_text("\n", lines)),))
 
 
 def _persist_quota_advice(survey: Survey, node: NodeFacts, quota: int) -> str:

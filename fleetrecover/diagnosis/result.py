@@ -16,6 +16,7 @@ from fleetrecover.diagnosis.finding import (
     finding_type_of,
     sort_by_severity,
 )
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.facts import Definition, Survey
 from fleetrecover.language import _, code_to_message
 from fleetrecover.survivor.choice import Choice
@@ -23,6 +24,8 @@ from fleetrecover.survivor.loss import LossWindow, find_loss_window
 
 NOT_CHECKED = "member-not-checked"
 """The code of the finding for a member whose host responds, but does not let us survey it."""
+RETURNED = "returned-member"
+"""The code of the finding for a host that has come back with the data of a removed member."""
 SNAPSHOT_INSTEAD = "snapshot-instead"
 """The code of the finding that names the snapshot to restore if no WAL is readable."""
 
@@ -53,7 +56,7 @@ class Diagnosis:
     why: str = ""
     startable: tuple[str, ...] = ()
     cause: Finding | None = None  # the finding that blocks the recovery
-    options: str = field(default="", compare=False)  # the options to repeat in a suggested command: " --dead etcd3"
+    command: Rerun = field(default=RECOVER, compare=False)  # `recover`, with the options that this diagnosis rests on
     method: str = field(default="", compare=False)  # the method that `recover` will use, once its plan has been made
     _: KW_ONLY
     given_up: tuple[str, ...] = ()  # the hosts of the sides that `--survivor` gives up

@@ -7,11 +7,15 @@ from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.language.message import Message, iter_field_values, map_fields
+from fleetrecover.language import format_text
+from fleetrecover.language.message import Message, iter_field_values
 from fleetrecover.model import Fleet, Host
+from fleetrecover.next_steps import Advice, NextStep
 
 _SSH_DEFAULT_FILES = re.compile(r"/\.ssh/(?:id_(?:rsa|ecdsa|ed25519)|known_hosts)$")
 """Files that ssh reads without an option."""
+ANY_ADDRESS = "0.0.0.0"
+"""The placeholder for a host's address while lines are compared."""
 _QUOTED = r"""(?:'[^']*'|"[^"]*")"""
 _PART = re.compile(rf"((?:{_QUOTED}|.)+?)(?: && |$)")
 """One of the commands that `&&` joins."""
@@ -73,6 +77,11 @@ class OnHost:
         # Double quotes are easier to read, but the workstation's shell would expand these characters inside them.
         return f"{join(words)} " + (quote(command) if set(command) & set('"$`\\!') else f'"{command}"')
 
+    def in_loop_over(self, hosts: Sequence[Host]) -> str:
+        """Return the line that runs the command on each of these hosts, which have the same login."""
+        line = str(replace(self, host=replace(self.host, address=ANY_ADDRESS))).replace(ANY_ADDRESS, "$host", 1)
+        return f"for host in {' '.join(host.address for host in hosts)}; do {line}; done"
+
 
 @dataclass(frozen=True)
 class Rerun:
@@ -120,24 +129,18 @@ def render_advice(template: str, /, **fields: object) -> Message:
     return Message(template, **{"recover": RECOVER, **fields})
 
 
-def add_dead_to_commands(advice: str, dead: tuple[str, ...]) -> str:
+def then_recover(cure: str, recover: Rerun = RECOVER, *, is_routine: bool = False) -> NextStep:
+    """Return a cure that `recover` follows."""
+    return NextStep(cure, then=format_text("`{}`", recover), is_routine=is_routine)
+
+
+def add_dead_to_commands(advice: Advice, dead: tuple[str, ...]) -> Advice:
     """Add the hosts that the operator has declared dead to each suggested command that declares none itself."""
 
     def add_dead_hosts(value: object) -> object:
         return replace(value, dead=dead) if isinstance(value, Rerun) and not value.dead else value
 
-    return map_fields(advice, add_dead_hosts) if dead else advice
-
-
-def widen_advice_to_hosts(advice: str, node: str | None, hosts: Sequence[str]) -> str:
-    """Return the advice about one host as advice about several. A command to run on that host stays as it is."""
-
-    def replace_node_with_hosts(value: object) -> object:
-        if isinstance(value, Rerun) and node in value.dead:
-            return replace(value, dead=(*(name for name in value.dead if name != node), *hosts))
-        return ", ".join(hosts) if value == node else value
-
-    return advice if node is None else map_fields(advice, replace_node_with_hosts)
+    return advice.map_fields(add_dead_hosts) if dead else advice
 
 
 def suggests_recover(advice: str) -> bool:

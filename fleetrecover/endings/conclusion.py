@@ -1,4 +1,4 @@
-"""The conclusion that `recover`, `verify` and `diagnose` share: the verdict, the exit code and the next command.
+"""The conclusion that `recover`, `verify` and `diagnose` share: the verdict and the exit code.
 
 It combines the diagnosis with the verification of all hosts: a fault that either finds decides the verdict. It
 also builds the plan, so that it never suggests a `recover` that would be refused or would do nothing.
@@ -6,21 +6,14 @@ also builds the plan, so that it never suggests a `recover` that would be refuse
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster.declared_dead import ssh_responds
-from fleetrecover.cluster.distributions import is_stacked_control_plane
-from fleetrecover.cluster.members import live_members, quorum
+from fleetrecover.cluster.members import live_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of, sort_by_severity
-from fleetrecover.diagnosis.installers import REINSTALLED
-from fleetrecover.diagnosis.merging import merge_advice
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.elections import EXITS
-from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER, NO_SURVIVOR
+from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR
 from fleetrecover.diagnosis.rules.replicas import NO_DATABASE
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
 from fleetrecover.diagnosis.suggestions import suggested_commands, suggests_recover
@@ -32,22 +25,19 @@ from fleetrecover.diagnosis.verification import (
     run_verification_checks,
 )
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, RESET, Hashes, NodeFacts, Survey
+from fleetrecover.facts import Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
-from fleetrecover.language.message import join_paragraphs, mark_as_fact
-from fleetrecover.planning.left_out import responding_hosts_advice, return_hosts_advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
 
 
 @dataclass(frozen=True)
 class Conclusion:
-    """The conclusion of a survey. `missing` are the inventory's hosts that are not voters; `next` says what to type."""
+    """The conclusion of a survey. `missing` are the inventory's hosts that are not voters."""
 
     diagnosis: Diagnosis
     verification: Verification
     missing: tuple[str, ...]
-    next: str
 
     @property
     def verdict(self) -> Verdict:
@@ -61,11 +51,10 @@ class Conclusion:
 
 @dataclass(frozen=True)
 class Diagnosed:
-    """What a recovery knew when it ended without a plan. `next_step` replaces the advice that follows from the diagnosis."""
+    """What a recovery knew when it ended without a plan."""
 
     survey: Survey
     diagnosis: Diagnosis
-    next_step: str = ""
 
 
 def diagnose_and_verify(survey: Survey, options: RecoverOptions, hashes: Hashes | None = None) -> Conclusion:
@@ -99,9 +88,7 @@ def conclude_from_diagnosis(
         )
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
         checks += (CheckResult(_("nothing found"), False, diagnosis.why),)
-    missing = non_voter_hosts(survey)
-    next_step = next_step_for_survey(survey, diagnosis)
-    return Conclusion(diagnosis, replace(verification, checks=checks), missing, next_step)
+    return Conclusion(diagnosis, replace(verification, checks=checks), non_voter_hosts(survey))
 
 
 def _failed_check_finding(check: CheckResult, hashes: Hashes | None) -> Finding:
@@ -125,114 +112,6 @@ def find_blocking_cause(diagnosis: Diagnosis) -> Finding | None:
         return diagnosis.forbidding_finding
     blocked = diagnosis.remedy is Remedy.BLOCKED and diagnosis.verdict is not Verdict.DEGRADED
     return cause if cause is not None and (blocked or cause.code == REFUSED) else None
-
-
-def next_step_for_survey(survey: Survey, diagnosis: Diagnosis) -> str:
-    """Return `next_step_advice` for the hosts and the installer that a survey shows."""
-    return next_step_advice(
-        diagnosis,
-        non_voter_hosts(survey),
-        len(survey.nodes),
-        rke=is_rke(survey),
-        kubeadm=is_stacked_control_plane(survey),
-        responding=[node.name for node in survey.nodes if ssh_responds(node)],
-    )
-
-
-def next_step_advice(
-    diagnosis: Diagnosis,
-    missing: tuple[str, ...],
-    hosts: int,
-    *,
-    rke: bool = False,
-    kubeadm: bool = False,
-    responding: Collection[str] = (),
-) -> str:
-    """Return the sentence that says what to type next. `rke` and `kubeadm` say which installer manages the hosts."""
-    if (cause := find_blocking_cause(diagnosis)) is not None:
-        sentence = _("Recovery is blocked: {cause}", cause=cause.message)
-        return format_text("{} → {}", sentence, cause.advice) if cause.advice else format_text("{}.", sentence)
-    if diagnosis.cause is not None and diagnosis.verdict is Verdict.DEGRADED:
-        return _("The cluster is available, but needs your action: {advice}.", advice=diagnosis.cause.advice)
-    if diagnosis.remedy is Remedy.BLOCKED:
-        return _("Recovery is blocked. See the findings above.")
-    if diagnosis.remedy is not Remedy.NONE:
-        return _(
-            "Next: {details}. `fleetrecover plan{options}` shows every step first.",
-            details=describe_recover_step(diagnosis),
-            options=diagnosis.options,
-        )
-    if diagnosis.verdict is Verdict.HEALTHY:
-        return _("Nothing to do.")
-    if waits := operator_action_findings(diagnosis):
-        advice = join_text("; ", (each.advice for each in merge_advice(waits)))
-        return _("The cluster is available, but needs your action: {advice}.", advice=advice)
-    if missing:
-        return reduced_cluster_advice(missing, hosts, rke=rke, kubeadm=kubeadm, responding=responding)
-    return _SEE_FINDINGS
-
-
-def describe_recover_step(diagnosis: Diagnosis) -> str:
-    """Return the advice to run `recover`, with what it will do. The diagnosis has a remedy that is not blocked."""
-    if any(found.code == EXITS.code for found in diagnosis.findings):
-        return _("fix that error. `fleetrecover recover{options}` then starts the members", options=diagnosis.options)
-    verbs = {
-        Remedy.RESET: _describe_recovery_method(diagnosis),
-        Remedy.START: _("will start the members that have their data, with no reset"),
-        Remedy.REPAIR: _("will repair missing or unhealthy members one at a time, with no reset"),
-        Remedy.FINISH: _("will finish the open run") if diagnosis.open_run else _("will cancel the interrupted undo"),
-    }
-    return format_text("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
-
-
-def operator_action_findings(diagnosis: Diagnosis) -> list[Finding]:
-    """Return the findings whose advice is the next step, because `recover` has nothing to do until it is followed."""
-    idle = diagnosis.remedy is Remedy.NONE and diagnosis.verdict is not Verdict.HEALTHY and diagnosis.cause is None
-    if not idle or not _waits_for_operator(diagnosis):
-        return []
-    return [found for found in diagnosis.findings if found.waits and found.advice]
-
-
-def _waits_for_operator(diagnosis: Diagnosis) -> bool:
-    """Return whether a finding needs the operator to do more than bring back a host that is not a member."""
-    return any(found.waits and found.code != HOST_NOT_MEMBER.code for found in diagnosis.findings)
-
-
-def _describe_recovery_method(diagnosis: Diagnosis) -> str:
-    """What `recover` will do from the survivor's data. The method is named only if a plan has chosen it."""
-    survivor = diagnosis.choice.survivor if diagnosis.choice is not None else _("the survivor")
-    if diagnosis.method == RESEED:
-        return _("will reseed the members from {survivor}", survivor=survivor)
-    if diagnosis.method == RESET:
-        return _("will reset {survivor} to a one-member cluster and add the hosts that can join", survivor=survivor)
-    return _("will recover the cluster from {survivor}", survivor=survivor)
-
-
-_SEE_FINDINGS = _("`fleetrecover recover` cannot fix this. Follow the → of each finding.")
-
-
-def standalone_next_advice(conclusion: Conclusion) -> str:
-    """Return `next` for `--json`, whose error has no findings. If it only refers to their advice, return that advice instead."""
-    diagnosis = conclusion.diagnosis
-    no_remedy = diagnosis.remedy is Remedy.NONE and diagnosis.verdict is not Verdict.HEALTHY and diagnosis.cause is None
-    if not no_remedy or conclusion.missing or _waits_for_operator(diagnosis):
-        return conclusion.next
-    advice = dict.fromkeys(each.advice for each in diagnosis.findings if each.severity is not Severity.INFO)
-    return join_text("; ", filter(None, advice)) or conclusion.next
-
-
-def reduced_cluster_advice(
-    missing: tuple[str, ...], hosts: int, *, rke: bool = False, kubeadm: bool = False, responding: Collection[str] = ()
-) -> str:
-    """Return the state of a cluster that is available on fewer members than the inventory has hosts, and the way back."""
-    count = hosts - len(missing)
-    on = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=hosts)
-    second_cluster = missing if len(missing) >= quorum(hosts) else ()
-    installer = rke_alternative_advice(missing) if rke else REINSTALLED if kubeadm else ""
-    absent = [name for name in missing if name not in responding]
-    steps = responding_hosts_advice([name for name in missing if name in responding], absent)
-    rest = return_hosts_advice(absent, second_cluster=second_cluster, installer=installer, first_steps=steps)
-    return join_paragraphs([mark_as_fact(_("The cluster is available on only {members}.", members=on)), rest])
 
 
 @dataclass(frozen=True)
@@ -323,12 +202,12 @@ PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}")
 
 
 def mark_diagnosis_blocked(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
-    cause = PLAN_REFUSED.build_finding(None, problem=error.problem, advice=error.hint or "")
+    cause = PLAN_REFUSED.build_finding(None, problem=error.problem, advice=error.next_steps)
     findings = sort_by_severity([*diagnosis.findings, cause])
     return replace(diagnosis, remedy=Remedy.BLOCKED, findings=findings, cause=cause)
 
 
-HOST_LEFT_OUT = FindingType(LEFT_OUT, Severity.INFO, N_("{node} is left out: {reason}"))
+HOST_LEFT_OUT = FindingType(LEFT_OUT, Severity.INFO, N_("{node} is left out: {reason}"), always_shown=True)
 
 
 def update_diagnosis_from_plan(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
@@ -360,14 +239,12 @@ def _drop_recover_promise(diagnosis: Diagnosis, finding: Finding) -> Finding:
     if is_promise and finding.code == RUN_OPEN.code and run is not None:
         undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
         back = _("; `fleetrecover undo {run}` rolls it back", run=run.run) if undoable else ""
-        return replace(
-            finding, advice=_("`recover` resumes it once nothing blocks the recovery{rollback}", rollback=back)
-        )
+        return finding.with_advice(_("`recover` resumes it once nothing blocks the recovery{rollback}", rollback=back))
     # The advice of NO_DATABASE is for a disk that a recovery from another member leaves behind.
     if (is_promise or declared is NO_DATABASE) and _is_restore_the_only_way(diagnosis):
-        return replace(finding, advice="")
+        return finding.with_advice()
     if is_promise:
-        return replace(finding, advice=_("`recover` fixes this too, once nothing blocks the recovery"))
+        return finding.with_advice(_("`recover` fixes this too, once nothing blocks the recovery"))
     return finding
 
 

@@ -7,9 +7,8 @@ same command is named again only if it can now get further, or after the step th
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TypeGuard
 
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import ssh_responds
@@ -19,7 +18,7 @@ from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.symptoms import has_lost_address, raised_alarm_kinds
 from fleetrecover.commands.paths import RUN_DROP_IN
-from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice, runtime_down_advice
+from fleetrecover.diagnosis.advice import describe_rebuild_by_rke, is_rke, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.installers import (
     REINSTALLED,
@@ -28,15 +27,17 @@ from fleetrecover.diagnosis.installers import (
     rke_rebuild_advice,
     unfinished_restore_advice,
 )
+from fleetrecover.diagnosis.merging import label_with_hosts, merge_steps
 from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.rules.disks import given_up_disk_findings
-from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding, reset_host_findings
+from fleetrecover.diagnosis.rules.hosts import host_obstacle_findings, reset_host_findings
 from fleetrecover.diagnosis.rules.rancher_container import temporary_rancher_etcd_findings
-from fleetrecover.diagnosis.rules.reachability import Again
+from fleetrecover.diagnosis.rules.reachability import Again, regain_access_advice
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, add_dead_to_commands, render_advice
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, add_dead_to_commands, then_recover
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import (
+    CommandFailed,
     FleetRecoverError,
     HostKeyProblem,
     LoginFailed,
@@ -50,9 +51,10 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text, ngettext
-from fleetrecover.language.message import Message, format_numbered_steps, join_paragraphs, join_steps, mark_as_fact
+from fleetrecover.language.message import format_numbered_steps, join_paragraphs
+from fleetrecover.next_steps import NO_ADVICE, Advice, NextStep, as_advice
 from fleetrecover.planning.failed_hosts import writable_members
-from fleetrecover.planning.left_out import responding_hosts_advice, return_hosts_advice
+from fleetrecover.planning.left_out import return_hosts_advice
 from fleetrecover.runtime import manual, uses_systemd_unit
 from fleetrecover.util.run_names import short_run_id
 from fleetrecover.util.text import join_host_messages
@@ -70,23 +72,21 @@ class FinalState:
     if_gone: str = ""  # the clause that offers `--dead` for the silent hosts
 
 
-def describe_stopped_run(error: FleetRecoverError, final_state: FinalState, run: str) -> tuple[str, str]:
+def describe_stopped_run(error: FleetRecoverError, final_state: FinalState, run: str) -> tuple[str, Advice]:
     message = join_paragraphs(
         [_("{sentence}.", sentence=error.message), error.guard, _describe_availability(final_state.survey)]
     )
-    steps = _advice_after_failure(error, final_state, run)
-    advice = join_steps(steps)
+    advice = _advice_after_failure(error, final_state, run)
     is_recorded = any(node.run_dir(run) is not None for node in final_state.survey.nodes)
     if error.undoable and is_recorded and can_undo(final_state.survey, run):
-        advice = join_paragraphs(
-            [_("{sentence}.", sentence=advice) if len(steps) == 1 else advice, roll_back_advice(run)]
-        )
-    return message, join_paragraphs([advice, error.reminder]) if error.reminder else advice
+        advice += Advice(later=(roll_back_step(run),))
+    return message, advice + Advice(later=error.next_steps.later)
 
 
-def roll_back_advice(run: str) -> str:
+def roll_back_step(run: str) -> NextStep:
     """Return the alternative to finishing a run."""
-    return _("Or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
+    sentence = _("Or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
+    return NextStep(sentence, is_alternative=True)
 
 
 def restart_clients_advice() -> str:
@@ -121,50 +121,58 @@ def _describe_availability(survey: Survey) -> str:
     return _("No member takes writes.")
 
 
-def _advice_after_failure(error: FleetRecoverError, final_state: FinalState, run: str) -> list[str]:
-    """Return the advice after a failed run, as at least one step for the operator."""
+def _advice_after_failure(error: FleetRecoverError, final_state: FinalState, run: str) -> Advice:
+    """Return the advice after a failed run, with at least one step for the operator."""
     # A step can fail because of another host than its own, such as the source of a copy.
     failures = [(each.host if isinstance(each, RemoteError) else name, each) for name, each in error.failures.items()]
     away = {node.name: node for node in final_state.survey.nodes if not node.is_accessible}
-    steps = []
+    parts: list[Advice | str] = []
     for host, failure in failures:
         if host in away:
             continue
         hints = _hints_for_failure(host, failure, final_state)
-        steps += hints
+        parts += hints
         if final_state.refusal is not None:
             continue
         if isinstance(failure, (*_NO_ACCESS, OutcomeUnknown)) and not isinstance(failure, ScriptTimedOut):
-            steps.append(_("{host} responds again: run the same command again to resume", host=host))
+            parts.append(_("{host} responds again: run the same command again to resume", host=host))
         elif not hints:
-            steps.append(_find_cause_advice(host, run))
+            parts.append(_find_cause_advice(host, run))
     lost = [node for name, node in away.items() if name in dict(failures)]
-    if final_state.refusal is not None:
-        advice = final_state.refusal.hint or _SEE_DIAGNOSIS
-        if not isinstance(error.__cause__, Refused | Undetermined):  # otherwise the message has named the problem
-            advice = _(
-                "the run is blocked, because {problem}; {advice}", problem=final_state.refusal.problem, advice=advice
-            )
-        steps.append(advice)
+    if (refusal := final_state.refusal) is not None:
+        if isinstance(error.__cause__, Refused | Undetermined):  # the message has named the problem
+            parts.append(refusal.next_steps or _SEE_DIAGNOSIS)
+        else:
+            advice = refusal.hint or _SEE_DIAGNOSIS
+            parts.append(_("the run is blocked, because {problem}; {advice}", problem=refusal.problem, advice=advice))
     elif lost:
-        steps.append(reconnect_advice(final_state.survey, lost) + final_state.if_gone)
-    return list(dict.fromkeys(steps)) or [error.hint or _SEE_DIAGNOSIS]
+        parts.append(reconnect_advice(final_state.survey, lost) + final_state.if_gone)
+    return as_advice(*dict.fromkeys(parts)) or replace(error.next_steps, later=()) or as_advice(_SEE_DIAGNOSIS)
 
 
 _NO_ACCESS = (Unreachable, HostKeyProblem, LoginFailed, SudoFailed)
 _SEE_DIAGNOSIS = _("`fleetrecover diagnose` shows the cause and the next step")
 
 
-def _hints_for_failure(host: str, failure: FleetRecoverError, final_state: FinalState) -> list[str]:
+def _hints_for_failure(host: str, failure: FleetRecoverError, final_state: FinalState) -> list[Advice]:
     """Return the advice for the causes that the last survey shows on an accessible host, and the failure's own."""
     causes = [
         each for each in final_state.findings if each.node == host and each.code in (*INCURABLE, WRONG_OWNER.code)
     ]
-    hints = [format_text("{}; {}", each.message, each.advice) for each in causes]
+    hints = [as_advice(format_text("{}; {}", each.message, each.advice)) for each in causes]
+    if isinstance(failure, CommandFailed) and _is_refused_for_host(final_state, host):
+        return hints  # the survey has measured what the script could only report
     # The advice for a lost connection is outdated, because the host has answered the last survey.
     if failure.hint and not isinstance(failure, _NO_ACCESS):
-        hints.append(failure.hint)
+        hints.append(failure.next_steps)
     return hints
+
+
+def _is_refused_for_host(final_state: FinalState, host: str) -> bool:
+    """Return whether the refusal of the same command has the cure of a finding about this host."""
+    refused = final_state.refusal.next_steps.steps if final_state.refusal is not None else ()
+    cures = (step for each in final_state.findings if each.node == host for step in each.next_steps.steps)
+    return any(step.then and step in refused for step in cures)
 
 
 def _find_cause_advice(host: str, run: str) -> str:
@@ -222,22 +230,19 @@ def failed_checks_detail_and_advice(checks: Sequence[CheckResult]) -> tuple[str,
 CLEAN_FINISHED = "`fleetrecover clean --finished`"
 
 
-def finding_as_advice(finding: Finding) -> str:
-    """Return a finding as two paragraphs of a run's advice: the fact, and what to do about it."""
-    return join_paragraphs([mark_as_fact(_("{sentence}.", sentence=finding.message)), finding.advice])
+def finding_as_advice(finding: Finding) -> Advice:
+    """Return a finding as part of a run's advice: the fact, and what to do about it."""
+    return Advice(facts=(_("{sentence}.", sentence=finding.message),)) + finding.next_steps
 
 
-def installer_follow_up_advice(first_survey: Survey, last_survey: Survey, saved_state: Path | None = None) -> str:
-    """Return what the installer still has to do, or may do, after a recovery or restore; "" if there is nothing."""
-    stand_ins = map(finding_as_advice, temporary_rancher_etcd_findings(last_survey))
-    return join_paragraphs(
-        [
-            etcd_only_advice(first_survey, last_survey, saved_state),
-            unfinished_restore_advice(last_survey),
-            *stand_ins,
-            drop_in_advice(last_survey),
-        ]
-    )
+def installer_follow_up_advice(first_survey: Survey, last_survey: Survey, saved_state: Path | None = None) -> Advice:
+    """Return what the installer still has to do, or may do, after a recovery or restore."""
+    return as_advice(
+        etcd_only_advice(first_survey, last_survey, saved_state),
+        unfinished_restore_advice(last_survey),
+        *map(finding_as_advice, temporary_rancher_etcd_findings(last_survey)),
+        drop_in_advice(last_survey),
+    ).postponed()
 
 
 def drop_in_advice(survey: Survey) -> str:
@@ -273,49 +278,94 @@ def missing_hosts_advice(
     failed: Mapping[str, FleetRecoverError] | None = None,
     saved_state: Path | None = None,
     lossless_hosts: Collection[str] = (),
-) -> str:
-    """Return the state of a cluster that lacks some hosts, and the steps that bring them in, in a safe order.
+) -> Advice:
+    """Return the state of a cluster that a run has left without some hosts, and the steps that bring them in.
 
     `missing` are the hosts, and the former members without a host, that are not members. `unable` has the obstacle of each
     host that has one. It is read from `first_survey`, since `last_survey` may have read only etcd's state. `recover` is
     the command that adds a host which returns with its old data. `failed` has the error of each host that the run has left out.
     """
-    hosts = [node.name for node in last_survey.nodes]
-    broken = [name for name, error in (failed or {}).items() if not isinstance(error, Unreachable)]
-    unexplained = [name for name in missing if name in hosts and name not in unable and name not in broken]
-    absent = [name for name in unexplained if not ssh_responds(last_survey.node(name))]
-    reasons = {**unable, **{name: error.message for name, error in (failed or {}).items()}}
-    left_out = _("Left out: {reasons}.", reasons=join_host_messages(reasons)) if reasons else ""
-    state = join_paragraphs(map(mark_as_fact, [_describe_availability(last_survey), left_out]))
-    if unable and not absent and _needs_rke_restore_for_moved_hosts(first_survey, last_survey):
-        # RKE's restore brings back every host, so no host has a step of its own.
-        return join_paragraphs([state, new_address_advice(last_survey) or ""])
-    steps = [each.advice for each in given_up_disk_findings(first_survey)]
-    steps += _obstacle_removal_advice(first_survey, last_survey, unable, absent)
-    responding = [name for name in unexplained if name not in absent]
-    # The run has lost these hosts although SSH responds, as when Docker stops. "Left out" shows the cause.
-    lost = [name for name in responding if name in (failed or {})]
-    steps += responding_hosts_advice([name for name in responding if name not in lost], absent)
-    if lost:
-        retry = _("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(lost), recover=recover)
-        steps.append(add_dead_to_commands(retry, tuple(absent)))
-    cures = {name: error.hint for name, error in (failed or {}).items() if error.hint and _names_retry(error.hint)}
-    steps += [add_dead_to_commands(_suggest_recover_as_retry(cure), tuple(absent)) for cure in cures.values()]
-    if without_cure := [name for name in broken if name not in cures]:
-        advice = render_advice("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(without_cure))
-        steps.append(add_dead_to_commands(advice, tuple(absent)))
-    reset = [each for name in unable for each in reset_host_findings(first_survey, first_survey.node(name))]
-    or_not = [_("Or, {advice}.", advice=each.advice) for each in reset]
-    installer = _installer_rejoin_advice(first_survey, last_survey, missing, unable, absent)
-    rest = return_hosts_advice(
-        absent,
+    failed = failed or {}
+    reasons = {**unable, **{name: error.message for name, error in failed.items()}}
+    left_out = (_("Left out: {reasons}.", reasons=join_host_messages(reasons)),) if reasons else ()
+    state = Advice(facts=(_describe_availability(last_survey), *left_out))
+    # "Left out" shows the cause. A host that does not respond has to be started instead.
+    broken = [
+        name for name in failed if not isinstance(failed[name], Unreachable) or ssh_responds(last_survey.node(name))
+    ]
+    cures = [replace(step, hosts=(name,)) for name in broken for step in failed[name].next_steps.steps if step.then]
+    if without_cure := [name for name in broken if not any(name in step.hosts for step in cures)]:
+        cures.append(then_recover(_("remove the cause on {hosts}", hosts=", ".join(without_cure))))
+    # A host that the run has lost may still have its old data.
+    has_old_data = any(isinstance(failed[name], Unreachable) for name in broken)
+    # These hosts have become accessible since the plan was made.
+    ready = [name for name in missing if last_survey.accessible_node(name) and name not in reasons]
+    if ready:
+        cures.append(then_recover(_("make sure that {hosts} stays reachable", hosts=", ".join(ready))))
+    way_back = way_back_advice(
+        first_survey,
+        last_survey,
+        missing=missing,
+        unable=unable,
         second_cluster=second_cluster,
-        installer=installer,
-        first_steps=steps,
+        cures=cures,
+        broken=broken,
+        retry=recover if has_old_data else RECOVER,
         recover=recover,
         lossless_hosts=lossless_hosts,
     )
-    return join_paragraphs([state, rest, *or_not, installer_follow_up_advice(first_survey, last_survey, saved_state)])
+    return state + way_back + installer_follow_up_advice(first_survey, last_survey, saved_state)
+
+
+def way_back_advice(
+    first_survey: Survey,
+    last_survey: Survey,
+    *,
+    missing: Sequence[str],
+    unable: Collection[str],
+    second_cluster: Sequence[str],
+    cures: Sequence[NextStep],
+    broken: Collection[str] = (),
+    retry: Rerun = RECOVER,
+    recover: Rerun = RECOVER,
+    lossless_hosts: Collection[str] = (),
+) -> Advice:
+    """Return the steps that bring in the `missing` hosts: first those that respond, and then those that are off.
+
+    `cures` are further steps that the command `retry` waits for, such as that for the `broken` hosts.
+    """
+    unexplained = [node for node in last_survey.nodes if node.name in missing and node.name not in {*unable, *broken}]
+    absent = tuple(node.name for node in unexplained if not ssh_responds(node))
+    if unable and not absent and _needs_rke_restore_for_moved_hosts(first_survey, last_survey):
+        return as_advice(new_address_advice(last_survey))  # it brings back every host
+    unread = [node for node in unexplained if ssh_responds(node) and not node.is_accessible]
+    steps = [step for each in given_up_disk_findings(first_survey) for step in each.next_steps.steps]
+    steps += _obstacle_removal_steps(first_survey, last_survey, unable)
+    steps += [*regain_access_advice(last_survey, unread).steps, *cures]
+    responding = add_dead_to_commands(as_advice(*cures_then_command(steps, retry)), absent)
+    off = return_hosts_advice(absent, second_cluster=second_cluster, recover=recover, lossless_hosts=lossless_hosts)
+    reset = (each for name in unable for each in reset_host_findings(first_survey, first_survey.node(name)))
+    or_not = Advice(later=tuple(as_alternative(each.advice) for each in reset))
+    return responding + off + _installer_rejoin_advice(first_survey, last_survey, missing, unable, absent) + or_not
+
+
+def list_cures(cures: Sequence[NextStep]) -> list[NextStep]:
+    """Return each cure once, with its hosts, and without the command that follows it."""
+    return [label_with_hosts(replace(step, then="")) for step in merge_steps(cures)]
+
+
+def cures_then_command(cures: Sequence[NextStep], command: Rerun) -> list[NextStep]:
+    """Return the cures, and then the command that they make possible, once."""
+    steps = list_cures(cures)
+    if not any(step.then for step in cures):
+        return steps
+    if len(steps) == 1 and not set(steps[0].sentence) & set(".`"):  # a short clause shares its line with the command
+        return [replace(steps[0], then=format_text("`{}`", command))]
+    return [*steps, NextStep(_("run `{command}`", command=command))]
+
+
+def as_alternative(advice: str) -> NextStep:
+    return NextStep(_("Or, {advice}.", advice=advice), is_alternative=True)
 
 
 def _needs_rke_restore_for_moved_hosts(first_survey: Survey, last_survey: Survey) -> bool:
@@ -326,20 +376,20 @@ def _needs_rke_restore_for_moved_hosts(first_survey: Survey, last_survey: Survey
 
 def _installer_rejoin_advice(
     first_survey: Survey, last_survey: Survey, missing: Sequence[str], unable: Collection[str], absent: Sequence[str]
-) -> str:
+) -> Advice:
     """Return how the installer brings hosts back: in one line if `recover` can do it too, otherwise with its steps."""
     if is_stacked_control_plane(first_survey):
-        return REINSTALLED if absent else ""
+        return Advice(later=(NextStep(REINSTALLED),)) if absent else NO_ADVICE
     needs_rke = {name for name in unable if _only_rke_can_add(last_survey, first_survey.node(name))}
     # Beside a majority, such a host may be new to RKE, and its own step says how to add it.
     has_own_way = set() if _is_healthy_minority(last_survey) else needs_rke
     through_rke = [name for name in missing if name not in has_own_way]
     if not is_rke(last_survey) or not through_rke:
-        return ""
+        return NO_ADVICE
     recover_can_add = {node.name for node in last_survey.nodes} - needs_rke
     if recover_can_add.issuperset(through_rke):
-        return rke_alternative_advice(through_rke)
-    return rke_rebuild_advice(last_survey, through_rke)
+        return Advice(facts=(describe_rebuild_by_rke(through_rke),))
+    return as_advice(rke_rebuild_advice(last_survey, through_rke)).postponed()
 
 
 def _is_healthy_minority(survey: Survey) -> bool:
@@ -351,33 +401,17 @@ def _only_rke_can_add(survey: Survey, node: NodeFacts) -> bool:
     return is_rke(survey) and bool(list_tls_file_faults(node)) and not node.containers
 
 
-def _obstacle_removal_advice(
-    first_survey: Survey, last_survey: Survey, unable: Collection[str], absent: Sequence[str]
-) -> list[str]:
+def _obstacle_removal_steps(first_survey: Survey, last_survey: Survey, unable: Collection[str]) -> list[NextStep]:
     peer = first_survey.node(last_survey.healthy_nodes[0].name) if last_survey.healthy_nodes else None
-    hosts_by_advice: dict[str, list[str]] = {}
+    steps = []
     for node in map(first_survey.node, unable):
         if _is_healthy_minority(last_survey) and _only_rke_can_add(last_survey, node):
             continue
-        found = first_host_obstacle_finding(last_survey, node, peer)
+        found = host_obstacle_findings(last_survey, node, peer)
+        own = [step for each in found for step in each.next_steps.steps]
         if needs_kubeadm_join(first_survey, node):
-            advice = kubeadm_join_advice(first_survey, node, last_survey)
-        elif found is not None and found.advice:
-            advice = _suggest_recover_as_retry(found.advice)
-        else:
-            advice = render_advice(
-                "change the host until `fleetrecover plan` no longer leaves it out, then run `{recover}`"
-            )
-        hosts_by_advice.setdefault(add_dead_to_commands(advice, tuple(absent)), []).append(node.name)
-    return [format_text("{}: {}", ", ".join(hosts), advice) for advice, hosts in hosts_by_advice.items()]
-
-
-def _names_retry(advice: str) -> TypeGuard[Message]:
-    return isinstance(advice, Message) and "again" in advice.fields
-
-
-def _suggest_recover_as_retry(advice: str) -> str:
-    """Put `recover` in the field `{again}`. After a finished restore, the same command would discard all writes since."""
-    if not _names_retry(advice):
-        return advice
-    return Message(advice.template, **{**advice.fields, "again": format_text("`{}`", RECOVER)})
+            own = [NextStep(kubeadm_join_advice(first_survey, node, last_survey))]
+        elif not own:
+            own = [then_recover(_("change the host until `fleetrecover plan` no longer leaves it out"))]
+        steps += [replace(step, hosts=(node.name,)) for step in own]
+    return steps

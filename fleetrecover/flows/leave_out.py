@@ -25,7 +25,6 @@ from fleetrecover.errors import (
 from fleetrecover.facts import Survey
 from fleetrecover.flows.session import Environment, open_run_journal
 from fleetrecover.language import _, ngettext
-from fleetrecover.language.message import mark_as_fact
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.failed_hosts import (
@@ -180,11 +179,9 @@ def is_failure_resolved(survey: Survey, host: str, error: FleetRecoverError) -> 
 
 def describe_continuation_run(plan: Plan) -> str:
     """Return what the operator has to know about a run that has rebuilt the cluster without a failed host."""
-    return mark_as_fact(
-        _(
-            "Run {run} restored the quorum after the failure, and has backups of its own. An undo of this run includes it.",
-            run=short_run_id(plan.run),
-        )
+    return _(
+        "Run {run} restored the quorum after the failure, and has backups of its own. An undo of this run includes it.",
+        run=short_run_id(plan.run),
     )
 
 

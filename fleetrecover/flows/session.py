@@ -208,7 +208,7 @@ def _add_cluster_state_to_error(error: FleetRecoverError, flow: Flow[P, R], env:
     except FleetRecoverError as problem:  # it must not hide the run's own error, or change the exit code
         env.events.note(_("the state of the cluster is unknown: {problem}", problem=problem.problem))
         return
-    error.message, error.hint = describe_stopped_run(error, last, run)
+    error.message, error.next_steps = describe_stopped_run(error, last, run)
     error.args = (error.message,)
 
 

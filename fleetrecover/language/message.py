@@ -27,10 +27,6 @@ class Message(str):
     plural: str = ""
     removed_prefix: str = ""
     removed_suffix: str = ""
-    has_paragraphs: bool = False
-    """Whether `join_paragraphs` has made it."""
-    is_fact: bool = False
-    """See `mark_as_fact`."""
 
     def __new__(cls, template: str, /, **fields: object) -> Self:
         """Render the template. Fields that it does not name are dropped. Raises KeyError if one is missing."""
@@ -199,42 +195,9 @@ def join_clauses(clauses: Iterable[str]) -> str:
     return join_text(_make_line_break("; ", "\n"), clauses)
 
 
-def join_steps(steps: Sequence[str]) -> str:
-    """Join the steps that are left to do. They are numbered if there are several."""
-    return format_numbered_steps("", steps) if len(steps) > 1 else join_paragraphs(steps)
-
-
 def join_paragraphs(texts: Iterable[str], *, separator: str = " ") -> str:
     """Join the texts that are not empty. On a terminal, each begins a line."""
-    joined = join_text(_make_line_break(separator, "\n"), filter(None, texts))
-    vars(joined)["has_paragraphs"] = True
-    return joined
-
-
-def mark_as_fact(text: str) -> str:
-    """Mark a paragraph of advice that asks for nothing. A screen shows it above the next steps."""
-    return Message.from_rendered(text, "{}", {"0": text}, {"is_fact": True})
-
-
-def split_facts(advice: str) -> tuple[list[str], str]:
-    """Return the paragraphs of some advice that are marked as facts, and the advice without them.
-
-    >>> split_facts(join_paragraphs([mark_as_fact("n1 is off."), "Start it."]))
-    (['n1 is off.'], 'Start it.')
-    """
-    facts: list[str] = []
-    rest: list[str] = []
-    for paragraph in _iter_paragraphs(advice):
-        (facts if isinstance(paragraph, Message) and paragraph.is_fact else rest).append(paragraph)
-    return facts, join_paragraphs(rest)
-
-
-def _iter_paragraphs(text: object) -> Iterator[str]:
-    if isinstance(text, Message) and text.has_paragraphs:
-        for value in text.fields.values():
-            yield from _iter_paragraphs(value)
-    elif isinstance(text, str) and text and not isinstance(text, _LineBreak):
-        yield text
+    return join_text(_make_line_break(separator, "\n"), filter(None, texts))
 
 
 def expand_line_breaks(text: str) -> str:

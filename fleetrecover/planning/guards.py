@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.obstacles import cannot_write_run_files
@@ -31,8 +30,9 @@ from fleetrecover.diagnosis.rules.instances import (
 )
 from fleetrecover.diagnosis.rules.supervisors import other_etcd_unit_findings, stop_supervisor_finding
 from fleetrecover.facts import RESET, NodeFacts, Survey
-from fleetrecover.language import _, format_text
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
+from fleetrecover.next_steps import NextStep
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.methods.registry import REGISTRY
 from fleetrecover.planning.units import TOUCHING, find_unblocked_units
@@ -106,7 +106,7 @@ def _unwritable_data_findings(survey: Survey, node: NodeFacts) -> Iterator[Findi
         if any(each.runs_or_autostarts for each in node.containers) and not node.is_healthy and len(survey.nodes) > 1:
             stop = format_stop_etcd_line(survey, node, for_good=True)
             without = _("To go on without {node}, run `{stop}` first", node=node.name, stop=stop)
-            found = replace(found, advice=format_text("{}. {}", found.advice, without))
+            found = found.with_advice(found.next_steps, NextStep(without, is_alternative=True))
         yield found
     elif data is not None and data.unwritable:
         yield DATA_UNWRITABLE.build_finding(

@@ -7,12 +7,13 @@ backup. Enough of them can still found an empty cluster, and a dead host keeps i
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 from fleetrecover.cluster.members import quorum, voting_members
 from fleetrecover.diagnosis.rules.disks import data_move_findings
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, then_recover
 from fleetrecover.language import _, ngettext
-from fleetrecover.language.message import join_paragraphs, join_steps
+from fleetrecover.next_steps import Advice, NextStep, as_advice
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import why_data_is_unmovable
 from fleetrecover.planning.run_record import plan_backup
@@ -63,51 +64,36 @@ def second_cluster_warning(names: Sequence[str]) -> str:
     return _("{hosts} can form a second cluster if a boot or an installer starts etcd there", hosts=", ".join(names))
 
 
-def responding_hosts_advice(hosts: Sequence[str], absent_hosts: Sequence[str]) -> list[str]:
-    """Return the step for hosts that are up but are not members, if there are any. Starting them cannot help."""
-    if not hosts:
-        return []
-    diagnose = Rerun(("diagnose", "-v"), tuple(absent_hosts))
-    return [_("follow the → that `{diagnose}` shows for {hosts}", diagnose=diagnose, hosts=", ".join(hosts))]
-
-
 def return_hosts_advice(
     absent_hosts: Sequence[str],
     *,
     second_cluster: Sequence[str],
-    installer: str,
-    first_steps: Sequence[str] = (),
     recover: Rerun = RECOVER,
     lossless_hosts: Collection[str] = (),
-) -> str:
-    """Return the steps that bring the `absent_hosts` back, after the `first_steps`. All commands share this advice.
+) -> Advice:
+    """Return the advice that brings the `absent_hosts` back. One that returns alone is added before it can meet the others.
 
-    `second_cluster` are the hosts that could form a quorum of their own. `installer` is advice on using the installer.
-    The cluster is known to have every write of the `lossless_hosts`.
+    `second_cluster` are the hosts that could form a quorum of their own. The cluster is known to have every write of the
+    `lossless_hosts`.
     """
-    steps = [*first_steps, *_describe_host_return_steps(absent_hosts, recover, one_by_one=bool(second_cluster))]
-    disk_advice = ""
+    steps, rest = [], list(absent_hosts)
+    while second_cluster and len(rest) > 1:
+        host = rest.pop(0)
+        start = then_recover(_("start only {host}", host=host), Rerun(recover.arguments, tuple(rest)))
+        steps.append(replace(start, hosts=(host,)))
+    if rest:
+        steps.append(replace(then_recover(_("start {hosts}", hosts=", ".join(rest)), recover), hosts=tuple(rest)))
+    advice = as_advice(*steps)
     if any(name not in lossless_hosts for name in absent_hosts):
-        disk_advice = ngettext(
+        keep = ngettext(
             "Keep its disk if you can: it may hold lost writes.",
             "Keep their disks if you can: they may hold lost writes.",
             len(absent_hosts),
         )
-    if second_cluster and len(absent_hosts) > 1:
+        advice += Advice(later=(NextStep(keep, hosts=tuple(absent_hosts)),))
+    if not second_cluster:
+        return advice
+    warning = _("{sentence}.", sentence=second_cluster_warning(second_cluster))
+    if len(absent_hosts) > 1:
         warning = _("Do not start {hosts} together: they can form a second cluster.", hosts=", ".join(second_cluster))
-    else:
-        warning = _("{sentence}.", sentence=second_cluster_warning(second_cluster)) if second_cluster else ""
-    todo = _("{sentence}.", sentence=steps[0]) if len(steps) == 1 else join_steps(steps)
-    return join_paragraphs([warning, todo, disk_advice, installer])
-
-
-def _describe_host_return_steps(hosts: Sequence[str], recover: Rerun, *, one_by_one: bool) -> list[str]:
-    """Return the steps for absent hosts. One that returns alone is added before it can meet the others."""
-    steps, rest = [], list(hosts)
-    while one_by_one and len(rest) > 1:
-        host = rest.pop(0)
-        without_rest = Rerun(recover.arguments, tuple(rest))
-        steps.append(_("start only {host}, then run `{recover}`", host=host, recover=without_rest))
-    if rest:
-        steps.append(_("start {hosts}, then run `{recover}`", hosts=", ".join(rest), recover=recover))
-    return steps
+    return replace(advice, warnings=(warning,))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Any
 
@@ -11,8 +12,8 @@ from fleetrecover.cluster.supervisors import first_supervisor_of
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Verification
-from fleetrecover.endings.conclusion import Excluded, explain_excluded_hosts
-from fleetrecover.errors import FleetRecoverError
+from fleetrecover.endings.conclusion import Diagnosed, Excluded, explain_excluded_hosts
+from fleetrecover.errors import FleetRecoverError, RemoteError
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Certificate, Container, DataDir, NodeFacts, Survey
 from fleetrecover.kubernetes.losses import Effect, Losses
@@ -339,7 +340,28 @@ def error_document(error: FleetRecoverError) -> dict[str, Any]:
     """Return the document that `--json` prints when a command fails."""
     report = getattr(error, "report", None)
     base = report_document(report) if isinstance(report, RecoveryReport) else {"schema": SCHEMA, "outcome": "error"}
-    return base | {"error": error.message, "hint": error.hint, "exit_code": error.code}
+    diagnosis = error.diagnosed.diagnosis if isinstance(error.diagnosed, Diagnosed) else None
+    cause = diagnosis and (diagnosis.cause or diagnosis.forbidding_finding)
+    return base | {
+        "error": error.message,
+        "code": cause.code if cause else _code_of_error_class(error),
+        "findings": [finding_document(each) for each in diagnosis.findings] if diagnosis else [],
+        "hint": error.hint,
+        "exit_code": error.code,
+    }
+
+
+def _code_of_error_class(error: FleetRecoverError) -> str:
+    """Return the code of an error that no finding has caused.
+
+    >>> from fleetrecover.errors import NotConfirmed
+    >>> _code_of_error_class(NotConfirmed("no"))
+    'not-confirmed'
+    """
+    if isinstance(error, RemoteError):
+        return error.kind  # the code of the finding for the same failure
+    known = next(each for each in type(error).__mro__ if each.__module__ == FleetRecoverError.__module__)
+    return re.sub("(?<!^)(?=[A-Z])", "-", known.__name__).lower()
 
 
 def stages_document(survey: Survey, stages: Sequence[Stage]) -> dict[str, Any]:

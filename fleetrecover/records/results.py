@@ -11,6 +11,7 @@ from fleetrecover.endings.conclusion import Excluded
 from fleetrecover.endings.run_advice import CLEAN_FINISHED
 from fleetrecover.errors import AGAIN, FleetRecoverError
 from fleetrecover.kubernetes.losses import Losses
+from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.planning.plan import RevisionChange
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.survivor.loss import LossWindow
@@ -36,7 +37,7 @@ class RecoveryReport:
     """The result of a recovery. Seconds count from the confirmation, and are None if that point was not reached.
 
     - `missing`: those of the inventory's `hosts` that are not members at the end.
-    - `exit_code`: the exit code if the recovery ended without an error. `next`: what is left to do, if anything.
+    - `exit_code`: the exit code if the recovery ended without an error. `next_steps`: what is left to do, if anything.
     - `method`: how quorum was restored, if it was permanently lost.
     - `excluded`: why each other host was not chosen or is left out.
     - `again`: the hint to show if the recovery stopped part-way, and nothing has better advice.
@@ -58,7 +59,7 @@ class RecoveryReport:
     missing: tuple[str, ...] = ()
     hosts: int = 0
     exit_code: int = 0
-    next: str = ""
+    next_steps: Advice = NO_ADVICE
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
     again: str = AGAIN
@@ -66,16 +67,19 @@ class RecoveryReport:
     revision: RevisionChange | None = None
     loss_window: LossWindow | None = None
     _: KW_ONLY
-    cause_remains: bool = False  # `next` names a cause that no recovery fixes
     dead: tuple[str, ...] = ()  # the hosts that were declared dead
     outside: tuple[str, ...] = ()  # the voters that have no host in the inventory
     unreachable: tuple[str, ...] = ()  # the other hosts in `left_out` that did not respond
     guard: str = ""  # why it did not continue without the hosts in `failures`
     has_backups: bool = False  # a node has one, of this run or of an earlier one
     unhealthy: tuple[str, ...] = ()  # hosts not seen healthy at the end, voters or not
-    after_undelete: str = ""  # what is left of `next` once its `undelete` has run
-    commented_hosts: str = ""  # names the hosts that are only a comment in the inventory
+    after_undelete: Advice = NO_ADVICE  # what is left of `next_steps` once its `undelete` has run
     cleaning: str = CLEAN_FINISHED  # how to delete the backups; empty if not yet possible
+
+    @property
+    def next(self) -> str:
+        """The text of `next_steps`."""
+        return self.next_steps.text
 
     @property
     def leaves_backups(self) -> bool:

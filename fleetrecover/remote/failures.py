@@ -27,6 +27,7 @@ from fleetrecover.errors import (
 )
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import WAIT_LONGER, Result
+from fleetrecover.next_steps import CommandForHost
 from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
 from fleetrecover.remote.credentials import Credentials, SecretKind, is_boot_message
 from fleetrecover.remote.known_hosts import Trust, format_known_hosts_name
@@ -313,11 +314,10 @@ def untrusted_host_key_error(
             target.label,
             _("its host key has changed: the server sent {key}, but the known key is {known}", key=key, known=known),
             hint=_(
-                "if the node was reinstalled, compare the new fingerprint on its console (`ssh-keygen -lf "
-                "/etc/ssh/ssh_host_ed25519_key.pub`) and then remove the old one: `ssh-keygen -R {name} -f "
-                "{path}`. Otherwise suspect a man-in-the-middle attack",
-                name=shlex.quote(name),
-                path=_quote_path_for_shell(files),
+                "unless the node was reinstalled, suspect a man-in-the-middle attack. Compare the new fingerprint on "
+                "its console (`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`), and only then remove the old one: "
+                "`{command}`",
+                command=CommandForHost(f"ssh-keygen -R {shlex.quote(name)} -f {_quote_path_for_shell(files)}"),
             ),
         )
     return _unlisted_host_key_error(target, key, trust)

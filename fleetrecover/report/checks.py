@@ -15,6 +15,7 @@ from fleetrecover.diagnosis.merging import merge_similar_findings
 from fleetrecover.flows.check import ClusterRow
 from fleetrecover.language import _, code_to_message, format_text, join_text, pad_text, pluralize
 from fleetrecover.records.documents import finding_document
+from fleetrecover.report.ending import print_next_steps
 from fleetrecover.report.fit import Cut, print_to_fit_screen
 from fleetrecover.report.outcomes import MARKS
 from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
@@ -27,18 +28,18 @@ _MARK = {
 
 
 def print_check_report(out: Console, report: CheckReport, *, verbose: bool = False) -> None:
-    """Print one line per check with its findings below, and the summary last, just above the prompt.
+    """Print the summary, one line per check with its findings below, and the next steps. Failed checks come first.
 
-    Unless `verbose` is set, passed checks share a line if the screen is too short.
+    Passed checks share a line if the screen is too short. `verbose` prevents that, and gives each finding its advice.
     """
-
     seen = any(node.reachable for node in report.observed.survey.nodes)
 
     def show(to: Console, cut: Cut) -> None:
         together = cut.nodes or not seen
-        for each in report.checked:
+        print_wrapped(to, summarize_check_report(report), style="" if report.ok else "bold")
+        for each in sorted(report.checked, key=lambda each: not each.has_problems):
             if each.findings or not together:
-                _print_check_result(to, each)
+                _print_check_result(to, each, advise=verbose)
         quiet = [each for each in report.checked if not each.findings]
         if quiet and not seen:
             titles = join_text(", ", (each.check.title for each in quiet))
@@ -48,12 +49,12 @@ def print_check_report(out: Console, report: CheckReport, *, verbose: bool = Fal
                 print_wrapped(to, titles, first=format_text("{:4} ", code_to_message(status)), then=" " * 5)
         if report.without is not None:
             print_wrapped(to, report.without.answer_text, style="" if report.without.allowed else "bold red")
-        print_wrapped(to, summarize_check_report(report), style="" if report.ok else "bold")
+        print_next_steps(to, report.next_steps)
 
     print_to_fit_screen(out, show, iter(()) if verbose else iter((Cut(nodes=True),)))
 
 
-def _print_check_result(out: Console, result: Checked) -> None:
+def _print_check_result(out: Console, result: Checked, *, advise: bool) -> None:
     unseen = (
         _(" (not checked on {unseen})", unseen=", ".join(result.unseen))
         if result.status == "unknown" and not result.blind
@@ -70,7 +71,8 @@ def _print_check_result(out: Console, result: Checked) -> None:
     for found, after in zip_longest(findings, findings[1:]):
         mark, style = _MARK[found.severity]
         print_wrapped(out, found.message, first=format_text("  {:7} ", mark), then=" " * 10, style=style)
-        if found.advice and found.severity is not Severity.INFO and (after is None or after.advice != found.advice):
+        is_shared = after is not None and after.advice == found.advice
+        if advise and found.advice and found.severity is not Severity.INFO and not is_shared:
             print_wrapped(out, found.advice, first=" " * 10 + "→ ", then=" " * 12)
 
 

@@ -17,11 +17,10 @@ from fleetrecover.diagnosis.kubernetes import READY, KubernetesHealth
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import other_etcd_unit_findings
 from fleetrecover.diagnosis.verification import CheckResult, Verification
-from fleetrecover.endings.triage import Ending, end_with_advice, end_with_diagnosis
+from fleetrecover.endings.triage import Ending, end_with_diagnosis
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import UNMOUNTED, Certificate, NodeFacts, Survey
 from fleetrecover.language import Translated, _, code_to_message, format_text, join_text, pad_text, pluralize
-from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Fleet
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -320,12 +319,11 @@ def _print_check(out: Console, mark: str, name: str, detail: str, hint: str) -> 
 
 def print_recovery_report(out: Console, report: RecoveryReport, *, verbose: bool = False) -> None:
     """Print the result of a recovery. `verbose` lists the checks that passed, too."""
-    advice = join_paragraphs([report.next, report.commented_hosts])
     if report.outcome == "healthy":
         result = _(
             "Nothing to do: the cluster is healthy, at revision {revision_after}.", revision_after=report.revision_after
         )
-        print_ending(out, end_with_advice(result, advice))
+        print_ending(out, Ending(cause=result, advice=report.next_steps))
         return
 
     def print_details(to: Console, __: Cut) -> None:
@@ -341,7 +339,12 @@ def print_recovery_report(out: Console, report: RecoveryReport, *, verbose: bool
         can_clean = report.leaves_backups and report.outcome == "recovered" and not report.left_out
         print_run_commands(to, report.run, report.cleaning if can_clean else "")
 
-    print_ending(out, end_with_advice(_describe_recovery_result(report), advice), style="bold", details=print_details)
+    print_ending(
+        out,
+        Ending(cause=_describe_recovery_result(report), advice=report.next_steps),
+        style="bold",
+        details=print_details,
+    )
 
 
 def print_run_durations(out: Console, writable: float | None, complete: float | None) -> None:
@@ -399,8 +402,6 @@ def _describe_recovery_result(report: RecoveryReport) -> str:
             shortfall=format_member_shortfall(report.hosts - len(report.missing), len(report.missing)),
         )
     members, total = report.hosts - len({*report.missing, *report.unhealthy}), report.hosts + len(report.outside)
-    if report.cause_remains:
-        return _("{members} of {hosts} members are available, but the cause may remain.", members=members, hosts=total)
     failed = [name for name in report.missing if any(each.node == name and not each.ok for each in report.outcomes)]
     if failed and report.remedy is Remedy.REPAIR:
         return _(

@@ -17,9 +17,11 @@ from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.endings.conclusion import (
     Conclusion,
 )
-from fleetrecover.endings.triage import Ending, as_fact, end_with_diagnosis, is_symptom, offers_restore
+from fleetrecover.endings.next import is_symptom, offers_restore
+from fleetrecover.endings.triage import Ending, as_fact, end_with_diagnosis
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, join_text, ngettext, pluralize
+from fleetrecover.next_steps import Advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.report.confirmation import print_summary
 from fleetrecover.report.console import (
@@ -47,15 +49,15 @@ def print_diagnosis(
     diagnosis: Diagnosis,
     *,
     verbose: bool = False,
-    next_step: str | None = None,
+    advice: Advice | None = None,
 ) -> None:
     """Print the verdict, the hosts, the survivor, the data loss, the findings and the next command.
 
-    `verbose` prints every detail. `next_step` replaces the next steps.
+    `verbose` prints every detail. `advice` replaces the next steps.
     """
     ending = end_with_diagnosis(survey, diagnosis, verbose=verbose)
-    if next_step is not None:
-        ending = replace(ending, steps=(next_step,))
+    if advice is not None:
+        ending = replace(ending, advice=advice)
 
     def print_details(to: Console, cut: Cut) -> None:
         to.print()
@@ -63,7 +65,7 @@ def print_diagnosis(
             _print_survey_and_choice(to, survey, diagnosis, cut)
             return
         print_hosts(to, survey)
-        has_facts = any((ending.findings, ending.warnings, ending.symptoms, ending.notes, ending.facts))
+        has_facts = any((ending.findings, ending.warnings, ending.symptoms, ending.notes, ending.advice.facts))
         if has_facts or should_show_survivor(diagnosis):
             to.print()
         print_survivor_and_loss(to, survey, diagnosis)
@@ -88,7 +90,7 @@ def _print_with_verdict(
 ) -> None:
     ending = replace(ending, cause=describe_verdict(survey, diagnosis, ending.cause))
     print_ending(out, ending, style=f"bold {COLOURS[diagnosis.verdict]}", details=details, cuts=cuts)
-    if diagnosis.verdict is Verdict.HEALTHY and not ending.steps:
+    if diagnosis.verdict is Verdict.HEALTHY and not ending.advice:
         out.print()
         print_wrapped(out, _("Nothing to do."))
 

@@ -11,6 +11,7 @@ from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.merging import describe_finding
 from fleetrecover.endings.triage import Ending
 from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
+from fleetrecover.next_steps import Advice
 from fleetrecover.report.fit import WHOLE, Cut, format_severity_counts, list_finding_cuts, print_to_fit_screen
 from fleetrecover.report.tables import print_instructions, print_wrapped
 
@@ -34,22 +35,28 @@ def print_ending(
         shown = len(ending.warnings) - cut.findings
         hidden = [*ending.warnings[shown:], *ending.notes]
         print_findings(to, [*ending.findings, *ending.warnings[:shown]], hidden, len(ending.symptoms))
-        for fact in ending.facts:
+        for fact in ending.advice.facts:
             print_wrapped(to, fact, then="  ")
-        print_next_steps(to, ending.steps)
+        print_next_steps(to, ending.advice)
 
     print_to_fit_screen(out, show, chain(forms[1:], list_finding_cuts(ending.warnings, forms[-1])))
 
 
-def print_next_steps(out: Console, steps: Sequence[str]) -> None:
-    """Print `Next`. Several steps are numbered."""
-    if not steps:
+def print_next_steps(out: Console, advice: Advice) -> None:
+    """Print `Next`, without the facts. Several steps are numbered."""
+    steps = advice.step_texts
+    numbers = [f"  {number}. " for number in range(1, len(steps) + 1)] if len(steps) > 1 else ["  "] * len(steps)
+    lines = [
+        *(("  ", warning) for warning in advice.warnings),
+        *zip(numbers, steps, strict=True),
+        *(("  ", step.text) for step in advice.later),
+    ]
+    if not lines:
         return
     out.print()
-    beside, numbered = (steps[0], ()) if len(steps) == 1 else ("", steps)
-    print_instructions(out, beside, first=_("Next: "), then="  ")
-    for number, step in enumerate(numbered, 1):
-        print_instructions(out, step, first=f"  {number}. ", then=" " * 5)
+    print_instructions(out, lines.pop(0)[1] if lines[0][0].isspace() else "", first=_("Next: "), then="  ")
+    for first, text in lines:
+        print_instructions(out, text, first=first, then=" " * len(first))
 
 
 def print_findings(out: Console, shown: Sequence[Finding], hidden: Sequence[Finding] = (), symptoms: int = 0) -> None:

@@ -26,9 +26,11 @@ from fleetrecover.kubernetes.content import OPAQUE
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.kubernetes.objects import DERIVED, NAMESPACES, WORKLOADS, object_kind_of
 from fleetrecover.language import _, format_text, join_text, pluralize
-from fleetrecover.language.message import map_fields
+from fleetrecover.language.message import join_paragraphs, map_fields
+from fleetrecover.next_steps import NO_ADVICE, Advice, NextStep, as_advice
 from fleetrecover.records.documents import SCHEMA, losses_document
 from fleetrecover.report.deletion_rows import format_short_object_name, list_deletion_row_texts
+from fleetrecover.report.ending import print_next_steps
 from fleetrecover.report.losses import lost_object_rows
 from fleetrecover.report.overview import LABEL, print_labelled
 from fleetrecover.report.tables import INDENT, print_wrapped, wrap_for_terminal
@@ -112,7 +114,7 @@ def print_history(
     if found:
         listing = build_deletion_listing(history.keys, found, begun, scope)
         _print_deletions(out, history, found, listing, verbose=verbose)
-        _print_undelete_advice(out, history, listing, scope)
+        print_next_steps(out, history_advice(history, listing, scope))
     elif not begun:
         _print_no_deletions(out, history, scope)
         if overwrites is None:
@@ -224,12 +226,12 @@ def _format_deletion_row(history: OpenHistory, deletion: Deletion, needs: Sequen
     return row
 
 
-def _print_undelete_advice(out: Console, history: OpenHistory, listing: Listing, scope: Scope) -> None:
+def history_advice(history: OpenHistory, listing: Listing, scope: Scope) -> Advice:
+    """Return how to bring back what the listing shows."""
     if listing.command is None and not listing.undecided:
-        return
-    out.print()
+        return NO_ADVICE
     if listing.command is not None:
-        print_labelled(out, _("Next"), [format_text("`{}`", listing.command)])
+        advice = as_advice(_("bring back what was deleted: `{undelete}`", undelete=listing.command))
     else:
         keys = [key for rows in (listing.rows, *listing.series.values()) for row in rows for key in row.keys]
         template = Rerun(("undelete", "--deletion", "REVISION", *scope.to_undelete_options(keys)))
@@ -238,18 +240,18 @@ def _print_undelete_advice(out: Console, history: OpenHistory, listing: Listing,
             "--object for a part of one.",
             undelete=template,
         )
-        print_labelled(out, _("Choose"), [listing.undecided + ".", how])
+        advice = as_advice(join_paragraphs([listing.undecided + ".", how]))
+    if not history.replayed:
+        return advice
+    restore = _(
+        "Or take the whole cluster back to a row, from any snapshot before it: `snapshot restore NAME --at REVISION`"
+    )
     if history.snapshot:
         restore = _(
-            "`snapshot restore {name} --at REVISION` takes the whole cluster back to a row.",
+            "Or take the whole cluster back to a row: `snapshot restore {name} --at REVISION`",
             name=quote(history.snapshot),
         )
-    else:
-        restore = _(
-            "`snapshot restore NAME --at REVISION` takes the whole cluster back to a row, from any snapshot before it."
-        )
-    if history.replayed:
-        print_labelled(out, _("Or"), [restore])
+    return as_advice(advice, NextStep(restore, is_alternative=True))
 
 
 def print_versions(
@@ -518,7 +520,7 @@ def _print_undelete_caveats(out: Console, report: UndeleteReport, *, verbose: bo
             _print_numbered_steps(out, conflict.steps)
     # Last, because that command covers none of the objects above, and its exit code says nothing about them.
     if replaceable := [_describe_conflict(each) for each in plan.conflicts if not each.protected]:
-        _print_labelled_list(out, _("Not back"), [*replaceable, *_replace_advice(plan)])
+        _print_labelled_list(out, _("Not back"), [*replaceable, *replace_advice(plan)])
     if plan.kept:
         kept = [
             format_text("{} ({})", format_key_name(key), join_text(", ", details)) for key, details in plan.kept.items()
@@ -537,7 +539,7 @@ def _print_undelete_caveats(out: Console, report: UndeleteReport, *, verbose: bo
         print_labelled(out, _("Check"), [map_fields(caution, name_keys)])
 
 
-def _replace_advice(plan: UndeletePlan) -> list[str]:
+def replace_advice(plan: UndeletePlan) -> list[str]:
     if not any(object_kind_of(each.earlier.key) for each in plan.conflicts):  # --object names only Kubernetes' keys
         return [_("The same command with --replace puts the earlier versions back.")]
     advice: list[str] = [

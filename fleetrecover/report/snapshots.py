@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from rich.console import Console
 
 from fleetrecover.diagnosis.advice import RESTORE_FILE_OR_URL
-from fleetrecover.endings.triage import end_with_advice
+from fleetrecover.endings.triage import Ending
 from fleetrecover.language import _, code_to_message, join_text, pluralize
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
 from fleetrecover.report.confirmation import print_restore_summary
@@ -342,7 +342,7 @@ def print_restore_result(out: Console, report: RestoreReport, *, verbose: bool =
             print_run_durations(to, report.seconds_to_writable, report.seconds_to_whole)
         print_run_commands(to, report.run, report.cleaning)
 
-    print_ending(out, end_with_advice(result, report.next), style="bold", details=print_details)
+    print_ending(out, Ending(cause=result, advice=report.next_steps), style="bold", details=print_details)
 
 
 def restore_result_document(cluster: str, report: RestoreReport) -> dict[str, Any]:

@@ -84,7 +84,7 @@ def add_snapshot_finding(load_catalogue: Callable[[], Catalogue], survey: Survey
     if finding is None:
         return diagnosis
     if is_data_unread:  # a snapshot that is ahead of the survivor is still named
-        finding = replace(finding, advice="")
+        finding = finding.with_advice()
     return replace(diagnosis, findings=sort_by_severity([*diagnosis.findings, finding]))
 
 

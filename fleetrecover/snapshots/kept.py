@@ -24,8 +24,8 @@ from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, pluralize
-from fleetrecover.language.message import join_paragraphs, mark_as_fact
 from fleetrecover.model import Host, Transport
+from fleetrecover.next_steps import Advice, as_advice
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import probe_hosts
@@ -61,7 +61,7 @@ class _Outcome:
     problem: str = ""
 
 
-def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache) -> str:
+def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache) -> Advice:
     """Keep the marked snapshots that are ahead of the cluster, and return the lines about them for a run's ending.
 
     A failure is part of the text, because the cluster is back all the same.
@@ -75,21 +75,23 @@ def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache
             return error.message
 
     hosts = [node.host for node in survey.nodes if node.is_accessible]
-    lines: list[str] = []
+    lines: list[Advice | str] = []
     for node, found in probe_hosts(hosts, keep_on_host, timeout=bounds.SNAPSHOTS).items():
         if isinstance(found, list):
             lines += _describe_outcomes(survey, node, found)
             continue
         lines.append(
-            mark_as_fact(
-                _(
-                    "The snapshots on {node} could not be read, so their maker may delete one with newer data: {reason}",
-                    node=node,
-                    reason=found.reason if isinstance(found, RemoteError) else found,
+            Advice(
+                facts=(
+                    _(
+                        "The snapshots on {node} could not be read, so their maker may delete one with newer data: {reason}",
+                        node=node,
+                        reason=found.reason if isinstance(found, RemoteError) else found,
+                    ),
                 )
             )
         )
-    return join_paragraphs(lines)
+    return as_advice(*lines)
 
 
 def _list_ahead_and_kept(
@@ -197,37 +199,41 @@ def _list_etcd_directories(node: NodeFacts, *, unknown: str) -> tuple[str, ...]:
     return (node.data.real, node.data.wal) if node.data.wal else (node.data.real,)
 
 
-def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) -> list[str]:
+def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) -> list[Advice | str]:
     directory = kept_directory(survey.fleet.etcd.snapshots)
     kept = [each for each in outcomes if not each.problem]
     linked = [each for each in outcomes if each.problem and each.path]
     failed = [each for each in outcomes if not each.path]
-    lines = []
+    lines: list[Advice | str] = []
     if kept:
         lines.append(
-            mark_as_fact(
-                _(
-                    "{node} has {snapshots} with data that the cluster has given up: {names}. That data stays in "
-                    "{directory} until you delete it there.",
-                    node=node,
-                    snapshots=pluralize(len(kept), "snapshot"),
-                    directory=directory,
-                    names=_abbreviate([posixpath.basename(each.path) for each in kept]),
+            Advice(
+                facts=(
+                    _(
+                        "{node} has {snapshots} with data that the cluster has given up: {names}. That data stays in "
+                        "{directory} until you delete it there.",
+                        node=node,
+                        snapshots=pluralize(len(kept), "snapshot"),
+                        directory=directory,
+                        names=_abbreviate([posixpath.basename(each.path) for each in kept]),
+                    ),
                 )
             )
         )
     if linked:
         lines.append(
-            mark_as_fact(
-                _(
-                    "{node} has {snapshots} with data that the cluster has given up, and no copy was made ({reason}): "
-                    "{names}. A hard link in {directory} protects that data from a deletion, but not from an overwrite. "
-                    "If a job writes such a name again, copy the file to another disk first.",
-                    node=node,
-                    snapshots=pluralize(len(linked), "snapshot"),
-                    reason=linked[0].problem,
-                    directory=directory,
-                    names=_abbreviate([each.file.name for each in linked]),
+            Advice(
+                facts=(
+                    _(
+                        "{node} has {snapshots} with data that the cluster has given up, and no copy was made ({reason}): "
+                        "{names}. A hard link in {directory} protects that data from a deletion, but not from an overwrite. "
+                        "If a job writes such a name again, copy the file to another disk first.",
+                        node=node,
+                        snapshots=pluralize(len(linked), "snapshot"),
+                        reason=linked[0].problem,
+                        directory=directory,
+                        names=_abbreviate([each.file.name for each in linked]),
+                    ),
                 )
             )
         )

@@ -26,6 +26,7 @@ from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Host, Transport
+from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots.catalogue import SnapshotRow
@@ -108,7 +109,7 @@ def release_marks_of_undone_restore(survey: Survey, transport: Transport, events
 
 def mark_snapshots_ahead_of_recovery(
     survey: Survey, transport: Transport, events: Events, run: str, *, cache: ReadCache | None = None
-) -> str:
+) -> Advice:
     """Mark and keep the snapshots that are ahead of the survivor, and return what the run's ending says of them.
 
     `survey` shows the recovered cluster. A recovery that can have lost nothing has no bump. Earlier bumps count too,
@@ -117,11 +118,11 @@ def mark_snapshots_ahead_of_recovery(
     _record_data_installed_by_run(survey, transport, events, run)
     lost = _list_skipped_revisions(survey)
     if not lost:
-        return ""
+        return NO_ADVICE
     hosts = [node.host for node in survey.healthy_nodes if node.run_dir(run)]
     marked = _mark_on_hosts(survey, transport, events, hosts, lost)
     if all(name.startswith(PREFIX) for name in marked):  # the schedule reads the marks
-        return ""
+        return NO_ADVICE
     return keep_marked_snapshots(survey, transport, cache or ReadCache())
 
 

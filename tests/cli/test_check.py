@@ -58,11 +58,11 @@ def test_check_agrees_with_diagnose(run: Any, second: Any) -> None:
     assert [each["name"] for each in document["checks"]][:2] == ["cluster", "login"]
 
 
-def test_the_verdict_ends_stdout_and_progress_goes_to_stderr(run: Any) -> None:
+def test_the_verdict_begins_stdout_and_progress_goes_to_stderr(run: Any) -> None:
     _, out, err = run("check", second=AWAY)
-    assert out.splitlines()[-1].endswith("checks failed.")
+    assert out.splitlines()[0].endswith("checks failed.")
     assert "FAIL login, sudo and permissions" in out
-    assert "→ start sshd there" in out
+    assert "start sshd there" in out.partition("Next:")[2]
     assert "querying 2 nodes" in err
 
 

@@ -53,7 +53,7 @@ def bastion(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_hosts_prints_the_documented_json(capsys: pytest.CaptureFixture[str]) -> None:
     assert run_command_line(["hosts", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
-    assert list(found) == ["schema", "cluster", "hosts"]
+    assert list(found) == ["schema", "cluster", "hosts", "next_steps"]
     assert (found["schema"], found["cluster"]) == (1, "prod")
     first, second = found["hosts"]
     assert list(first) == [

@@ -24,6 +24,7 @@ from fleetrecover.flows.recovery.refusal import find_harmless_next_command
 from fleetrecover.history.undelete.lost_writes import LostWrites, undelete_from_backup_advice
 from fleetrecover.history.undelete.planner import UndeletePlan
 from fleetrecover.language.message import join_paragraphs
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.recovery.agreement import require_side_still_empty
 from fleetrecover.records.results import RecoveryReport
 from tests.cli.builders import CONFIRM, DEAD, LOGIN, SNAPSHOTS, flat, type_on_terminal
@@ -292,7 +293,7 @@ def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_r
     advice = join_paragraphs([undelete_from_backup_advice(replace(LOST, backup="/k/original")), left])
     losses = replace(LOST.summarize_losses("n1"), backed_up=("n3",))
     repair = RecoveryReport(FIRST_RUN, "recovered", Remedy.REPAIR, None, 1, 1, None, None, None, exit_code=10)
-    repair = replace(repair, next=advice, after_undelete=left, losses=losses)
+    repair = replace(repair, next_steps=as_advice(advice), after_undelete=as_advice(left), losses=losses)
 
     def undelete(env, options):
         assert options.snapshot == "n3:/k/original"

@@ -64,7 +64,7 @@ def test_a_service_without_settings_is_told_its_file_unless_it_has_a_write(db, i
 
 def ending(other, **more):
     seen = survey(SERVING, other)
-    return missing_hosts_advice(seen, seen, missing=[other.name], unable={}, second_cluster=(), **more)
+    return missing_hosts_advice(seen, seen, missing=[other.name], unable={}, second_cluster=(), **more).text
 
 
 def test_only_a_silent_host_is_to_be_started():
@@ -83,7 +83,7 @@ def test_a_disk_is_not_said_to_hold_lost_writes_if_none_were_lost():
 )
 def test_the_ending_names_a_drop_in_that_stays(runtime, labels, is_named):
     seen = with_runtime(survey(replace(SERVING, containers=(container(labels=labels),))), runtime)
-    assert ("etcd.service.d/70-fleetrecover.conf" in installer_follow_up_advice(seen, seen)) is is_named
+    assert ("etcd.service.d/70-fleetrecover.conf" in installer_follow_up_advice(seen, seen).text) is is_named
 
 
 @pytest.mark.parametrize(("wal", "is_advised"), [("missing", True), ("corrupt", False)])

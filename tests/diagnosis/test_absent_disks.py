@@ -11,6 +11,7 @@ from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.endings.conclusion import diagnose_and_verify
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.facts import AbsentDisk, RunDir, RunManifest
 from fleetrecover.flows.recovery.observe import reconcile_with_earlier_runs
 from fleetrecover.planning.plan import RevisionAction
@@ -81,9 +82,10 @@ def test_a_survivor_gives_the_disks_up_and_is_only_the_best_available():
 
 
 def test_the_line_of_a_disk_that_was_given_up_is_left_to_do():
-    found = diagnose_and_verify(with_data_dir(healthy_survey(3), "n2", unused_mount=DISK), RecoverOptions())
+    seen = with_data_dir(healthy_survey(3), "n2", unused_mount=DISK)
+    found = diagnose_and_verify(seen, RecoverOptions())
     assert found.exit_code == 10
-    assert f"needs your action: remove {DATA} from /etc/fstab on n2" in found.next
+    assert f"remove {DATA} from /etc/fstab on n2" in decide_next_steps(seen, found.diagnosis).text
 
 
 def test_the_mount_comes_before_a_choice_of_sides():

@@ -18,6 +18,7 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.diagnosis.verification import expect_hosts_as_members
 from fleetrecover.endings.conclusion import conclude_from_diagnosis, diagnose_and_verify
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.endings.run_advice import declare_dead_advice
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
@@ -48,7 +49,7 @@ def told(seen: Survey, *dead: str) -> tuple[Remedy, str, str]:
     wish = RecoverOptions(frozenset(dead))
     found = conclude_from_diagnosis(seen, diagnose(seen, wish), options=wish)
     advice = "; ".join(f.advice for f in found.diagnosis.findings if f.node in (None, "etcd3"))
-    return found.diagnosis.remedy, advice, found.next
+    return found.diagnosis.remedy, advice, decide_next_steps(seen, found.diagnosis).text
 
 
 # --- a member's host is off while quorum stands ---
@@ -71,14 +72,14 @@ def test_recover_with_nothing_to_do_gives_the_same_advice_as_diagnose(monkeypatc
     means = RecoverEnvironment(seen.fleet, nothing, nothing, nothing)
     with pytest.raises(Degraded) as caught:
         flow.build_report_if_healthy(means, seen, diagnose(seen, RecoverOptions()))
-    assert caught.value.hint == diagnose_and_verify(seen, RecoverOptions()).next
+    assert caught.value.hint == decide_next_steps(seen, diagnose_and_verify(seen, RecoverOptions()).diagnosis).text
     assert "--dead etcd3" in (caught.value.hint or "")
 
 
 def test_a_member_that_is_declared_dead_is_removed_by_a_repair() -> None:
     remedy, _, following = told(degraded_fleet(3, 1, gone=1).survey(), "n3")
     assert remedy is Remedy.REPAIR
-    assert following.startswith("Next: `fleetrecover recover --dead n3` will repair")
+    assert following.startswith("`fleetrecover recover --dead n3` will repair")
 
 
 def test_a_member_without_a_name_is_called_by_its_id() -> None:
@@ -122,7 +123,7 @@ def test_a_reachable_member_is_repaired_while_another_is_unreachable() -> None:
 def test_an_unreachable_host_that_is_not_a_member_is_awaited() -> None:
     remedy, advice, following = told(serving(1, 2, listed=(1, 2)))
     assert remedy is Remedy.NONE
-    assert "start etcd3 (keep its disk if you can), then `fleetrecover recover` adds it" in advice
+    assert "start etcd3 (keep its disk if you can), then run `fleetrecover recover`" in advice
     assert "--dead" not in following and "start etcd3" in following
 
 
@@ -174,7 +175,8 @@ def test_the_diagnosis_is_blocked_if_the_plan_would_be_refused() -> None:
     found = conclude_from_diagnosis(seen, diagnose(seen, RecoverOptions()), options=RecoverOptions())
     assert (found.verdict, found.diagnosis.remedy) == (Verdict.QUORUM_LOST, Remedy.BLOCKED)
     assert found.diagnosis.cause is not None and found.diagnosis.cause in found.diagnosis.findings
-    assert "etcd1 has no etcd container" in found.next and "Next:" not in found.next
+    assert "etcd1 has no etcd container" in found.diagnosis.cause.message
+    assert "will recover" not in decide_next_steps(seen, found.diagnosis).text
 
 
 def test_the_findings_of_a_blocked_diagnosis_do_not_promise_a_repair() -> None:
@@ -270,7 +272,7 @@ def test_the_advice_names_the_unreachable_hosts_that_may_hold_an_unaccounted_mem
     closed = replace(unreachable_node(4), problem=Problem("login", "etcd4: permission denied"))
     found = diagnose(survey(*known, spare, closed), RecoverOptions())
     assert found.cause is not None
-    assert "etcd4 is powered on, but the login failed" in found.cause.advice
+    assert "fix the login to etcd4" in found.cause.advice
     assert "make etcd202 reachable; or, if powered off" in found.cause.advice
     assert "--dead etcd4" not in found.cause.advice
     given_up = diagnose(survey(one, two, unreachable_node(3)), RecoverOptions(frozenset({"etcd3"})))
@@ -293,7 +295,8 @@ def test_the_advice_for_a_missing_container_names_the_host_to_copy_it_from() -> 
     alone = conclude_from_diagnosis(
         no_container(), diagnose(no_container(), RecoverOptions()), options=RecoverOptions()
     )
-    assert "`fleetrecover recover` builds one" in alone.next and "rke up" not in alone.next
+    advice = decide_next_steps(no_container(), alone.diagnosis).text
+    assert "`fleetrecover recover` builds one" in advice and "rke up" not in advice
     [bare] = no_container().nodes
     seen = survey(bare, node(2, None, containers=DOWN))
     [told_of] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "no-container"]

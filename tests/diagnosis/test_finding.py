@@ -18,6 +18,7 @@ from fleetrecover.diagnosis.finding import (
 )
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.suggestions import Rerun, add_dead_to_commands, recover_command_with_survivor, render_advice
+from fleetrecover.next_steps import as_advice
 from tests.test_layers import modules_of
 
 
@@ -65,7 +66,7 @@ def test_dead_hosts_are_added_to_suggested_commands_only():
     advice = render_advice(
         "{first}, `{recover}` or `{other}`; {log}", first=nested, other=declared, log="`fleetrecover recover`"
     )
-    assert add_dead_to_commands(advice, ("old host",)) == (
+    assert add_dead_to_commands(as_advice(advice), ("old host",)).text == (
         "`fleetrecover recover --survivor n1 --dead 'old host'`, `fleetrecover recover --dead 'old host'` or "
         "`fleetrecover recover --dead n2`; `fleetrecover recover`"
     )

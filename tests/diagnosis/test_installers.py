@@ -49,12 +49,14 @@ def of_kubeadm(*nodes):
 
 def last_screen(seen, unable=()):
     missing = [each.name for each in seen.nodes if not each.is_healthy]
-    return missing_hosts_advice(seen, seen, missing=missing, unable=dict.fromkeys(unable, "why"), second_cluster=())
+    return missing_hosts_advice(
+        seen, seen, missing=missing, unable=dict.fromkeys(unable, "why"), second_cluster=()
+    ).text
 
 
 def test_rke_gets_one_line_on_the_last_screen_and_its_steps_in_a_note():
     seen = of_rke(off(2), off(3))
-    assert last_screen(seen).endswith("remove them there and move their data away (steps: `fleetrecover diagnose -v`).")
+    assert "remove them there and move their data away (steps: diagnose -v)." in last_screen(seen)
     [note] = rke_rebuild_findings(seen)
     marks = ["Active", "`rke up`", "10.0.0.2", "mv /var/lib/etcd/member /var/lib/etcd.old", "one clean host at a time"]
     assert sorted(marks, key=note.advice.index) == marks
@@ -65,13 +67,13 @@ def test_a_left_out_host_that_recover_can_add_gets_one_list_of_steps():
     seen = of_rke(node(2, containers=(surveys.container("exited"),)))
     screen = last_screen(seen, unable=["etcd2"])
     assert "docker rm" not in screen
-    assert screen.endswith("(steps: `fleetrecover diagnose -v`).")
+    assert "(steps: diagnose -v)." in screen
 
 
 def test_a_former_member_without_a_host_gets_rkes_steps_on_the_last_screen():
     """`diagnose` knows only the inventory's hosts."""
     seen = of_rke()
-    screen = missing_hosts_advice(seen, seen, missing=["etcd-db7"], unable={}, second_cluster=())
+    screen = missing_hosts_advice(seen, seen, missing=["etcd-db7"], unable={}, second_cluster=()).text
     assert "remove etcd-db7 from cluster.yml" in screen
 
 
@@ -182,20 +184,20 @@ def restored(*setups, **more):
     ],
 )
 def test_hosts_that_all_have_only_etcd_get_the_state_file_before_rke_up(saved, first_step):
-    steps = installer_follow_up_advice(*restored(PodSetup.NOT_A_NODE, PodSetup.NOT_A_NODE), saved)
+    steps = installer_follow_up_advice(*restored(PodSetup.NOT_A_NODE, PodSetup.NOT_A_NODE), saved).text
     marks = ["Kubernetes is not running on etcd1, etcd2", first_step, "`rke up`", "In Rancher"]
     assert sorted(marks, key=steps.index) == marks
 
 
 def test_hosts_that_are_still_nodes_need_no_state_file():
-    assert installer_follow_up_advice(*restored(None, None)) == ""
-    steps = installer_follow_up_advice(*restored(None, PodSetup.NOT_A_NODE))
+    assert installer_follow_up_advice(*restored(None, None)).text == ""
+    steps = installer_follow_up_advice(*restored(None, PodSetup.NOT_A_NODE)).text
     assert steps.startswith("etcd2 has only etcd") and "rkestate" not in steps
 
 
 @pytest.mark.parametrize(("helper", "warns"), [("etcd-restore", True), ("etcd-rolling-snapshots", False)])
 def test_a_restore_that_rancher_may_repeat_is_named(helper, warns):
-    steps = installer_follow_up_advice(*restored(None, helpers=((helper, "exited"),)))
+    steps = installer_follow_up_advice(*restored(None, helpers=((helper, "exited"),))).text
     assert ("etcd-restore on etcd1. Rancher may run that restore again" in steps) is warns
 
 

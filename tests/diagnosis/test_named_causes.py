@@ -123,7 +123,7 @@ def test_the_first_step_for_moved_hosts_ends_with_the_others(moved):
     last = with_node(first, "n2", status=serving.status, members=serving.members[1:2], lost_peer_addresses=())
     last = replace(last, nodes=tuple(replace(node, log=None) for node in last.nodes))  # a last survey may read no WAL
     unable = dict.fromkeys(("n1", "n3"), "why")
-    ending = missing_hosts_advice(first, last, missing=list(unable), unable=unable, second_cluster=list(unable))
+    ending = missing_hosts_advice(first, last, missing=list(unable), unable=unable, second_cluster=list(unable)).text
     steps = ("snapshot save", "cluster.yml", "rke etcd snapshot-restore", "fleetrecover verify")
     assert all(step in ending for step in steps) is moved
     assert ("firewall" in ending, "rebuild" in ending, "--survivor" in ending) == (not moved, not moved, False)

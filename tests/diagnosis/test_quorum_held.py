@@ -82,7 +82,7 @@ def test_each_verdict_has_its_exit_code() -> None:
 
 def test_two_dead_arguments_for_one_host_are_repeated_as_one() -> None:
     said = frozenset({("etcd-node3", "etcd3"), ("third", "etcd3")})
-    assert diagnosis._format_options_to_repeat(RecoverOptions(frozenset({"etcd3"}), spelt=said)) == " --dead etcd-node3"
+    assert diagnosis._build_recover_command(RecoverOptions(frozenset({"etcd3"}), spelt=said)).dead == ("etcd-node3",)
 
 
 def test_a_host_that_is_declared_dead_is_not_reported_as_a_non_member() -> None:

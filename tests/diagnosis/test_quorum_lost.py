@@ -14,6 +14,7 @@ from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.facts import IN_CONTAINER, NodeFacts, Problem
+from fleetrecover.next_steps import as_advice
 from fleetrecover.survivor.candidates import Disqualified
 from fleetrecover.survivor.choice import NoChoice
 from tests.cluster.builders import reset_run_dir
@@ -69,7 +70,7 @@ def test_swapped_members_are_reported_without_a_quorum_too() -> None:
 
 
 def test_data_inside_a_container_is_the_cause_unless_the_wals_have_diverged() -> None:
-    inside = Finding(Severity.ERROR, "etcd1", IN_CONTAINER, "its data is in no mount", "copy it out")
+    inside = Finding(Severity.ERROR, "etcd1", IN_CONTAINER, "its data is in no mount", as_advice("copy it out"))
     there = survey(node(1), node(2))
     for contradiction, verdict, code in (
         (False, Verdict.QUORUM_LOST, IN_CONTAINER),

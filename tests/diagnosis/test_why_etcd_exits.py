@@ -10,7 +10,8 @@ from fleetrecover.cluster.histories import is_database_ahead_of_cluster, is_data
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.endings.conclusion import diagnose_and_verify
+from fleetrecover.endings.conclusion import diagnose_and_verify, find_blocking_cause
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.etcd.membership import Member
 from fleetrecover.etcd.output import find_fatal_error
 from fleetrecover.facts import KeptData, LastWrite, NodeFacts
@@ -35,9 +36,12 @@ def test_only_a_fatal_line_at_the_end_of_the_log_counts() -> None:
 
 
 def test_etcds_own_error_is_the_reason_and_a_start_stays_possible() -> None:
-    told = diagnose_and_verify(survey(crashing(last_error="bind: in use")), RecoverOptions())
+    seen = survey(crashing(last_error="bind: in use"))
+    told = diagnose_and_verify(seen, RecoverOptions())
     assert told.diagnosis.why == "etcd1: etcd exits on intact data: bind: in use"
-    assert told.diagnosis.remedy is Remedy.START and told.next.startswith("Next: fix that error")
+    assert told.diagnosis.remedy is Remedy.START
+    fix, start = decide_next_steps(seen, told.diagnosis).step_texts
+    assert fix == "etcd1: fix that error" and start.startswith("`fleetrecover recover` will start")
 
 
 @pytest.mark.parametrize(
@@ -45,6 +49,7 @@ def test_etcds_own_error_is_the_reason_and_a_start_stays_possible() -> None:
     [
         ({"who": "root (uid 0)", "unwritable": "/var/lib/etcd"}, {}, "read-only"),
         ({"free": 4096}, {"last_error": "no space left on device"}, "space"),
+        ({"free": 0}, {"containers": (container("exited", error="mkdir /x: no space left on device"),)}, "space"),
         ({}, {"lost_addresses": ("10.0.0.9",)}, "address-gone"),
     ],
 )
@@ -59,7 +64,7 @@ def test_a_cause_that_is_still_there_blocks_the_start(
 def test_an_image_older_than_the_data_is_named_although_it_has_written_to_the_wal() -> None:
     one = crashing(last_error="cluster cannot be downgraded", signs=(LastWrite("0.wal", 2_000_000_000),))
     told = diagnose_and_verify(survey(replace(one, db=replace(one.db, cluster_version="3.5.0"))), RecoverOptions())
-    assert told.next.startswith("Recovery is blocked: etcd1: its image etcd:v3.4.23 is etcd 3.4")
+    assert find_blocking_cause(told.diagnosis).message.startswith("etcd1: its image etcd:v3.4.23 is etcd 3.4")
 
 
 def test_among_equal_wals_the_survivor_is_a_host_that_can_run_etcd() -> None:
@@ -79,7 +84,10 @@ def test_fuller_data_beside_the_cluster_makes_it_degraded_unless_it_was_given_up
     beside = live(other_data=(KeptData("/var/lib/etcd/member.bak/snap/db", revision=500),))
     told = diagnose_and_verify(survey(beside), RecoverOptions())
     assert told.exit_code == 10
-    assert "`fleetrecover snapshot restore --replace-living etcd1:/var/lib/etcd/member.bak/snap/db`" in told.next
+    assert (
+        "`fleetrecover snapshot restore --replace-living etcd1:/var/lib/etcd/member.bak/snap/db`"
+        in decide_next_steps(survey(beside), told.diagnosis).text
+    )
     given_up = live(other_data=(KeptData("/var/lib/etcd/member.given-up/snap/db", revision=500),))
     assert diagnose(survey(given_up), RecoverOptions()).verdict is Verdict.HEALTHY
 

@@ -127,7 +127,7 @@ def test_fab_tasks_recover_step_by_step_and_refuse_a_wrong_order(fleet: Fleet, n
     assert [state_of(lab, host.name) for host in lab.hosts] == before
     early = fab(tool, "reset", *yes)
     assert early.returncode == 20, early.stderr
-    assert "first run" in early.stderr
+    assert "Next: first " in early.stderr
     first = others[0]
     order = [
         ("keep-data",), ("reset",), ("start",),

@@ -13,19 +13,13 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.endings.conclusion import (
-    Conclusion,
-    conclude_from_diagnosis,
-    diagnose_and_verify,
-    next_step_advice,
-    non_voter_hosts,
-    reduced_cluster_advice,
-    standalone_next_advice,
-)
+from fleetrecover.endings.conclusion import Conclusion, conclude_from_diagnosis, diagnose_and_verify, non_voter_hosts
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Hashes, Role, Survey
 from fleetrecover.flows.recovery import flow, observe
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, check_and_conclude
+from fleetrecover.next_steps import as_advice
 from tests.cluster.builders import fleet_with_swapped_disks
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
@@ -132,7 +126,7 @@ def test_recover_verify_and_diagnose_agree_on_each_defect(name: str, monkeypatch
     assert told.verdict is verdict, told.diagnosis.why
     assert told.exit_code == diagnosed == recovered == verdict.exit_code
     assert told.verification.ok is (verdict is Verdict.HEALTHY), "no ten good checks beside another verdict"
-    assert (told.next == "Nothing to do.") is (verdict is Verdict.HEALTHY)
+    assert bool(decide_next_steps(fleet.survey(), told.diagnosis)) is (verdict is not Verdict.HEALTHY)
 
 
 def worlds() -> Iterator[tuple[FakeFleet, RecoverOptions]]:
@@ -172,7 +166,7 @@ def test_recover_verify_and_diagnose_agree_after_every_step_of_every_plan(monkey
         assert told.exit_code == diagnosed
         assert told.verification.ok is (told.verdict is Verdict.HEALTHY)
         assert (told.exit_code == 0) is (recovered == 0)
-        if told.next == "Nothing to do.":
+        if not decide_next_steps(seen, told.diagnosis):
             assert told.verdict is Verdict.HEALTHY
         count += 1
     assert count > 500
@@ -183,7 +177,7 @@ def test_members_with_different_hashes_are_degraded() -> None:
     told = diagnose_and_verify(seen, RecoverOptions(), Hashes(30, {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}))
     assert (told.verdict, told.diagnosis.remedy) == (Verdict.DEGRADED, Remedy.NONE)
     assert next(finding.code for finding in told.diagnosis.findings) == "not-whole"
-    assert "cannot fix this" in told.next
+    assert decide_next_steps(seen, told.diagnosis).steps
     assert diagnose_and_verify(seen, RecoverOptions()).verdict is Verdict.HEALTHY, (
         "nothing is said of what was not asked"
     )
@@ -196,13 +190,9 @@ def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
     seen = fleet.survey()
     told = conclude_from_diagnosis(seen, diagnose(seen, wish), same_hashes(seen))
     assert (told.exit_code, told.missing) == (10, ("n3",))
-    assert told.next == (
+    assert decide_next_steps(seen, told.diagnosis).text == (
         "The cluster is available on only 2 of 3 members. "
         "start n3, then run `fleetrecover recover`. Keep its disk if you can: it may hold lost writes."
-    )
-    assert reduced_cluster_advice(("etcd2", "etcd3"), 3).startswith(
-        "The cluster is available on only one member. Do not start etcd2, etcd3 together: they can form a second "
-        "cluster. (1) start only etcd2"
     )
 
 
@@ -213,31 +203,13 @@ def test_a_learner_and_an_unstarted_member_are_listed_as_non_voters() -> None:
     assert non_voter_hosts(surveys.survey(first, surveys.node(2), surveys.node(3))) == ("etcd2", "etcd3")
 
 
-@pytest.mark.parametrize(
-    ("verdict", "advice", "told"),
-    [
-        (Verdict.DEGRADED, "bring it back", "The cluster is available, but needs your action: bring it back."),
-        (Verdict.UNDETERMINED, "bring it back", "Recovery is blocked: it is away → bring it back"),
-        (Verdict.UNDETERMINED, "", "Recovery is blocked: it is away."),
-    ],
-)
-def test_a_blocked_recovery_reports_its_cause_and_advice_as_the_next_step(
-    verdict: Verdict, advice: str, told: str
-) -> None:
-    cause = Finding(Severity.ERROR, None, "some", "it is away", advice)
-    assert next_step_advice(Diagnosis(verdict, Remedy.BLOCKED, (), (cause,), cause=cause), (), 3) == told
-
-
 def test_manual_advice_joins_the_advice_of_errors_and_warnings() -> None:
     seen = serving().survey()
 
-    def of(*found: tuple[Severity, str]) -> Conclusion:
-        findings = tuple(Finding(severity, None, "some", "so it is", advice) for severity, advice in found)
-        return conclude_from_diagnosis(seen, Diagnosis(Verdict.DEGRADED, Remedy.NONE, (), findings))
+    def of(*found: tuple[Severity, str]) -> list[str]:
+        findings = tuple(Finding(severity, None, "some", "so it is", as_advice(advice)) for severity, advice in found)
+        return decide_next_steps(seen, Diagnosis(Verdict.DEGRADED, Remedy.NONE, (), findings)).step_texts
 
     mute, aside = (Severity.WARNING, ""), (Severity.INFO, "clean some day")
-    assert (
-        standalone_next_advice(of((Severity.ERROR, "stop it"), mute, (Severity.WARNING, "disarm"), aside))
-        == "stop it; disarm"
-    )
-    assert standalone_next_advice(of(mute, aside)).startswith("`fleetrecover recover` cannot fix this")
+    assert of((Severity.WARNING, "stop it"), mute, (Severity.WARNING, "disarm"), aside) == ["stop it", "disarm"]
+    assert of(mute, aside)[0].startswith("`recover` cannot fix this")

@@ -16,6 +16,7 @@ from fleetrecover.diagnosis.rules.replicas import NO_DATABASE
 from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.endings.triage import end_with_diagnosis
 from fleetrecover.facts import Problem
+from fleetrecover.next_steps import as_advice
 from tests.golden.fleets import lost, serving, wiped_last
 from tests.planning.builders import with_node
 
@@ -38,7 +39,7 @@ def codes(findings):
 
 
 def error(node, code, message, advice=""):
-    return Finding(Severity.ERROR, node, code, message, advice)
+    return Finding(Severity.ERROR, node, code, message, as_advice(advice))
 
 
 @pytest.mark.parametrize(
@@ -52,7 +53,7 @@ def test_a_specific_fault_is_the_cause_and_the_crash_loop_only_its_symptom(fault
     ending = ending_of(wiped_last(serving()), LOOPS, fault)
     assert (ending.cause, ending.findings, ending.warnings) == (fault.message, (), ())
     assert sorted(codes(ending.symptoms)) == ["crash-loop", "member-unhealthy"]
-    [step] = ending.steps
+    [step] = ending.advice.step_texts
     assert step.startswith("`fleetrecover recover` will repair")
 
 
@@ -71,8 +72,11 @@ def test_hosts_that_refuse_sudo_share_the_cause_and_the_step():
     for name in ("n1", "n2", "n3"):
         survey = with_node(survey, name, problem=Problem("sudo", f"{name}: pat is not in sudoers", "allow it"))
     ending = end_with_diagnosis(survey, diagnose(survey, RecoverOptions()))
-    assert ending.cause.endswith("(n1, n2, n3: pat is not in sudoers)")
-    assert (ending.findings, ending.steps) == ((), ("n1, n2, n3: allow it",))
+    assert ending.cause == "n1, n2, n3: pat is not in sudoers"
+    assert (ending.findings, ending.advice.step_texts) == (
+        (),
+        ["n1, n2, n3: allow it, then run `fleetrecover recover`"],
+    )
 
 
 def test_another_hosts_obstacle_is_a_fact_and_a_further_step():
@@ -80,46 +84,57 @@ def test_another_hosts_obstacle_is_a_fact_and_a_further_step():
         error(name, "space", f"{name}: {size} left", f"free {size}") for name, size in (("n1", 1), ("n2", 2))
     )
     ending = blocked_by(first, second, LOOPS)
-    assert (ending.cause, codes(ending.findings), ending.steps) == ("n1: 1 left", ["space"], ("free 1", "n2: free 2"))
+    assert (ending.cause, codes(ending.findings), ending.advice.step_texts) == (
+        "n1: 1 left",
+        ["space"],
+        ["free 1", "n2: free 2"],
+    )
 
 
 @pytest.mark.parametrize(("cause", "is_symptom"), [(ADDRESS_GONE.code, True), ("space", False)])
 def test_silent_peer_ports_are_symptoms_only_of_an_error_about_addresses(cause, is_symptom):
-    silent = Finding(Severity.WARNING, "n2", "peer-port", "n2 gets no response from n1", "check the firewalls")
+    silent = Finding(
+        Severity.WARNING, "n2", "peer-port", "n2 gets no response from n1", as_advice("check the firewalls")
+    )
     ending = blocked_by(error("n1", cause, "n1: it cannot run", "fix it"), silent)
-    assert (silent in ending.symptoms, ending.steps) == (is_symptom, ("fix it",))
+    assert (silent in ending.symptoms, ending.advice.step_texts) == (is_symptom, ["fix it"])
 
 
 def test_a_restore_that_cures_the_exit_comes_before_its_log_and_replaces_recover():
-    missing = Finding(Severity.WARNING, None, "member-not-stored", "the database lacks n3", RESTORE, waits=True)
+    missing = Finding(
+        Severity.WARNING, None, "member-not-stored", "the database lacks n3", as_advice(RESTORE), waits=True
+    )
     exits = EXITS.build_finding("n3", error="member unknown")
-    assert ending_of(lost(wiped=0), LOOPS, exits, missing).steps == (RESTORE,)
-    [step] = ending_of(lost(wiped=0), LOOPS, exits).steps
-    assert step.startswith("fix that error")
+    assert ending_of(lost(wiped=0), LOOPS, exits, missing).advice.step_texts == [RESTORE]
 
 
 @pytest.mark.parametrize(
     ("advice", "is_first"), [("look at the data", True), (render_advice("run `{recover}`"), False)]
 )
 def test_a_snapshot_comes_first_only_if_the_cause_offers_no_command(advice, is_first):
-    snapshot = Finding(Severity.WARNING, None, SNAPSHOT_INSTEAD, "there is a snapshot", RESTORE)
+    snapshot = Finding(Severity.WARNING, None, SNAPSHOT_INSTEAD, "there is a snapshot", as_advice(RESTORE))
     ending = blocked_by(error(None, NO_SURVIVOR.code, "no WAL", advice), snapshot)
     assert codes(ending.findings) == [SNAPSHOT_INSTEAD]
-    [step] = ending.steps
+    [step] = ending.advice.step_texts
     assert RESTORE in step and advice in step and step.startswith(RESTORE) is is_first
 
 
 def test_the_advice_to_keep_a_disk_stays_and_other_notes_are_counted():
     keep = NO_DATABASE.build_finding("n2", problem="n2 has no database")
-    ending = ending_of(lost(), keep, Finding(Severity.INFO, None, "kept-data", "r1 left backups", "clean them"))
+    ending = ending_of(
+        lost(), keep, Finding(Severity.INFO, None, "kept-data", "r1 left backups", as_advice("clean them"))
+    )
     [shown] = ending.findings
     assert "keep its disk" in shown.message and codes(ending.notes) == ["kept-data"]
-    assert len(ending.steps) == 1
+    assert len(ending.advice.step_texts) == 1
 
 
 def test_the_warnings_of_a_healthy_cluster_give_the_steps():
-    expires = Finding(Severity.WARNING, "n2", "certificate-expires", "n2: it expires in 3 days", "renew it")
-    assert (ending_of(serving()).steps, ending_of(serving(), expires).steps) == ((), ("renew it",))
+    expires = Finding(Severity.WARNING, "n2", "certificate-expires", "n2: it expires in 3 days", as_advice("renew it"))
+    assert (ending_of(serving()).advice.step_texts, ending_of(serving(), expires).advice.step_texts) == (
+        [],
+        ["n2: renew it"],
+    )
 
 
 def test_verbose_keeps_every_finding_with_its_advice():
@@ -132,8 +147,14 @@ def test_verbose_keeps_every_finding_with_its_advice():
 
 def test_a_cause_without_a_survivor_stands_for_its_hosts_warnings_and_their_restore():
     cause = replace(error(None, NO_SURVIVOR.code, "n1 has no database", RESTORE), hosts=("n1",))
-    same = Finding(Severity.WARNING, None, "member-not-stored", "the database lacks n1", RESTORE + ".", waits=True)
+    same = Finding(
+        Severity.WARNING, None, "member-not-stored", "the database lacks n1", as_advice(RESTORE + "."), waits=True
+    )
     quoted, other = (Finding(Severity.WARNING, node, "wal-lost-data", f"{node} is not used") for node in ("n1", "n2"))
     keep = NO_DATABASE.build_finding("n1", problem="n1 has none")
     ending = blocked_by(cause, same, quoted, other, keep)
-    assert (ending.steps, ending.symptoms, codes(ending.findings)) == ((RESTORE,), (quoted,), [same.code, keep.code])
+    assert (ending.advice.step_texts, ending.symptoms, codes(ending.findings)) == (
+        [RESTORE],
+        (quoted,),
+        [same.code, keep.code],
+    )

@@ -206,4 +206,4 @@ class BackedUpCluster(LocalTransport):
             mark_snapshots_ahead_of_restore(self.survey(), self, Quiet(), chosen, run=run)
         self.cluster_id += 1
         self.set_revision(self.cluster_id * BUMP_STEP + revision % BUMP_STEP)
-        return keep_marked_snapshots(self.survey(), self, ReadCache())
+        return keep_marked_snapshots(self.survey(), self, ReadCache()).text

@@ -14,6 +14,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.errors import FleetRecoverError, InputError
 from fleetrecover.facts import EtcdStatus, Launcher, Survey
 from fleetrecover.flows import offline
@@ -39,7 +40,11 @@ def all_told(held: SavedSurvey, wish: RecoverOptions) -> list[Any]:
     told: list[Any] = []
     try:
         found, conclusion = offline.conclude_saved_survey(held, wish)
-        told += [survey_document(found), diagnosis_document(found, conclusion.diagnosis), conclusion.next]
+        told += [
+            survey_document(found),
+            diagnosis_document(found, conclusion.diagnosis),
+            decide_next_steps(found, conclusion.diagnosis).text,
+        ]
         found, diagnosis, plan = offline.plan_from_saved_survey(held, wish, run=RUN, started=STARTED)
         told += [plan_document(found, diagnosis, plan) if plan else None]
     except FleetRecoverError as error:

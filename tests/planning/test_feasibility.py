@@ -13,6 +13,7 @@ from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.suggestions import add_dead_to_commands, recover_command_with_survivor, render_advice
 from fleetrecover.endings.conclusion import check_remedy_by_planning, drop_recover_promises, update_diagnosis_from_plan
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.plan import Plan
 from tests.planning.builders import stopped_survey, with_node
 
@@ -50,7 +51,7 @@ def test_a_host_that_is_left_out_gets_advice_unless_it_is_waited_for_already(wai
 def test_advice_to_run_recover_is_kept_only_if_recover_would_act(
     remedy: Remedy, more: tuple[Finding, ...], promised: bool
 ) -> None:
-    flag = Finding(Severity.ERROR, "etcd1", "force-flag", "it has the flag", PROMISE)
+    flag = Finding(Severity.ERROR, "etcd1", "force-flag", "it has the flag", as_advice(PROMISE))
     assert (flag in drop_recover_promises(Diagnosis(Verdict.DEGRADED, remedy, (), (flag, *more))).findings) is promised
 
 
@@ -63,7 +64,7 @@ def test_advice_to_run_recover_is_kept_only_if_recover_would_act(
             "`recover` resumes it once nothing blocks the recovery; `fleetrecover undo r1` rolls it back",
         ),
         ("force-flag", PROMISE, MENDS),
-        ("force-flag", add_dead_to_commands(PROMISE, ("a", "b")), MENDS),
+        ("force-flag", add_dead_to_commands(as_advice(PROMISE), ("a", "b")), MENDS),
         (
             "force-flag",
             render_advice("`{recover}` does it", recover=recover_command_with_survivor("a")),
@@ -75,7 +76,7 @@ def test_advice_to_run_recover_is_kept_only_if_recover_would_act(
 def test_a_blocked_recovery_rewrites_only_the_advice_to_run_plain_recover(code: str, advice: str, instead: str) -> None:
     run, found = (
         ActiveRun("r1", "etcd1", "reset", True, ("etcd1",), "", ()),
-        Finding(Severity.WARNING, None, code, "m", advice),
+        Finding(Severity.WARNING, None, code, "m", as_advice(advice)),
     )
     [told] = drop_recover_promises(Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), (found,), open_run=run)).findings
     assert told.advice == instead

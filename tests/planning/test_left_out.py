@@ -10,10 +10,10 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.endings.run_advice import missing_hosts_advice
-from fleetrecover.errors import SAME_COMMAND, CommandFailed, Refused, Unreachable
+from fleetrecover.errors import CommandFailed, Refused, Unreachable
 from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, PeerPort, Problem
 from fleetrecover.flows.recovery.replan import with_confirmed_choices
-from fleetrecover.language import _
+from fleetrecover.next_steps import then_again
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.space import JOIN_MARGIN
@@ -345,15 +345,14 @@ def test_a_repair_neither_starts_nor_replaces_a_member_that_is_cut_off(outward, 
 def test_a_host_that_the_run_has_lost_and_that_responds_gets_the_command_that_adds_it():
     survey = FakeFleet.broken(3, wiped=1).survey()
     failed = {"n3": Unreachable("n3", "Cannot connect to the Docker daemon")}
-    advice = missing_hosts_advice(survey, survey, missing=["n3"], unable={}, second_cluster=(), failed=failed)
+    advice = missing_hosts_advice(survey, survey, missing=["n3"], unable={}, second_cluster=(), failed=failed).text
     assert "remove the cause on n3, then run `fleetrecover recover`" in advice
     assert "start n3" not in advice
 
 
 def test_a_host_that_failed_with_a_cure_gets_it_and_then_recover_in_place_of_the_same_command():
     survey = FakeFleet.broken(3, wiped=2).survey()
-    cure = _("{fetch}, then run {again}", fetch="pull the image", again=SAME_COMMAND)
+    cure = then_again("pull the image")
     failed = {"n2": CommandFailed("n2", "exited", exit_code=1), "n3": CommandFailed("n3", "no", exit_code=1, hint=cure)}
     advice = missing_hosts_advice(survey, survey, missing=["n2", "n3"], unable={}, second_cluster=(), failed=failed)
-    assert "pull the image, then run `fleetrecover recover`" in advice
-    assert "remove the cause on n2, then" in advice
+    assert advice.step_texts == ["n3: pull the image", "remove the cause on n2", "run `fleetrecover recover`"]

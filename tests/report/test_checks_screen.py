@@ -15,7 +15,7 @@ from tests.report.test_console import Screen
 
 
 @pytest.mark.parametrize("width", [80, 100, 160])
-def test_each_check_has_one_line_and_the_verdict_comes_last(width: int) -> None:
+def test_each_check_has_one_line_and_the_verdict_and_failures_come_first(width: int) -> None:
     seen = with_node_facts(healthy_survey(), "n2", clock_offset=90.0)
     screen = Screen(width)
     flush_times = {node.name: FlushTimes(100, 0.002, 0.008) for node in seen.nodes}
@@ -23,11 +23,12 @@ def test_each_check_has_one_line_and_the_verdict_comes_last(width: int) -> None:
     print_check_report(screen.out, report)
     screen.check()
     heads = [line for line in screen.lines if line.startswith(("ok ", "FAIL "))]
-    assert [line[5:] for line in heads] == [check.title for check in ALL]
+    assert [line[5:] for line in heads] == ["clocks", *(check.title for check in ALL if check.title != "clocks")]
     assert [line for line in heads if line.startswith("FAIL")] == ["FAIL clocks"]
-    assert screen.lines[-1] == f"Cluster is healthy. 1 of {len(ALL)} checks failed."
+    assert screen.lines[0] == f"Cluster is healthy. 1 of {len(ALL)} checks failed."
     assert "n1 may be taken down: 2 healthy voters of 3 are left" in " ".join(screen.text.split())
     assert "n2's clock is 90.0 s ahead" in " ".join(screen.text.split())
+    assert "Next: clocks: n2: correct it" in screen.text and "→" not in screen.text
     fitted = Screen(width)
     fitted.out.height = 24
     print_check_report(fitted.out, report)

@@ -18,6 +18,7 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.facts import Problem, Survey
 from fleetrecover.language import _
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.journal import PastRun
@@ -314,7 +315,7 @@ def test_a_healthy_cluster_without_any_finding_is_shown() -> None:
 
 
 def found(node: str | None, message: str, advice: str = "") -> Finding:
-    return Finding(Severity.ERROR, node, "x", message, advice)
+    return Finding(Severity.ERROR, node, "x", message, as_advice(advice))
 
 
 def test_findings_that_differ_only_by_node_are_merged() -> None:

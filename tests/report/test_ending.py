@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.endings.triage import Ending, end_with_advice
+from fleetrecover.endings.triage import Ending
 from fleetrecover.language import _, set_language
-from fleetrecover.language.message import format_numbered_steps, join_paragraphs, mark_as_fact
+from fleetrecover.language.message import format_numbered_steps, join_paragraphs
+from fleetrecover.next_steps import Advice, NextStep, as_advice
 from fleetrecover.report.ending import print_ending
 from tests.report.test_console import Screen
 
@@ -15,7 +16,7 @@ LONG = "ssh 10.0.0.1 \"docker stop -t 30 etcd && mv /var/lib/etcd/member /var/li
 
 def lines_of(advice, *, terminal=True, width=80):
     screen = Screen(width, terminal=terminal)
-    print_ending(screen.out, end_with_advice("it failed", advice))
+    print_ending(screen.out, Ending(cause="it failed", advice=as_advice(advice)))
     assert screen.lines[:2] == ["it failed", ""]
     return screen.lines[2:]
 
@@ -54,7 +55,7 @@ def test_a_command_is_never_wrapped(width):
 def test_a_command_that_needs_an_argument_stays_in_its_sentence_with_an_inventory_too():
     screen = Screen(200)
     screen.out.inventory = Path("a.toml")
-    print_ending(screen.out, end_with_advice("", "`fleetrecover verify`, or `fleetrecover undo` first"))
+    print_ending(screen.out, Ending(cause="", advice=as_advice("`fleetrecover verify`, or `fleetrecover undo` first")))
     assert screen.lines[2:] == [
         "    fleetrecover verify --inventory a.toml",
         "  or `fleetrecover undo --inventory a.toml` first",
@@ -63,14 +64,27 @@ def test_a_command_that_needs_an_argument_stays_in_its_sentence_with_an_inventor
 
 def test_facts_come_before_next_wherever_the_advice_has_them():
     screen = Screen(80)
-    print_ending(screen.out, end_with_advice("done", join_paragraphs(["start n2", mark_as_fact("n1 has a snapshot.")])))
+    print_ending(screen.out, Ending(cause="done", advice=as_advice("start n2", Advice(facts=("n1 has a snapshot.",)))))
     assert screen.lines == ["done", "n1 has a snapshot.", "", "Next: start n2"]
 
 
 def test_several_steps_are_numbered():
     screen = Screen(80)
-    print_ending(screen.out, Ending(cause="down", steps=("run `fab fence`", "wait")))
+    print_ending(screen.out, Ending(cause="down", advice=as_advice("run `fab fence`", "wait")))
     assert screen.lines[2:] == ["Next:", "  1. run:", "       fab fence", "  2. wait"]
+
+
+def test_warnings_stand_before_the_steps_and_what_can_wait_after_them():
+    later = as_advice("Move the data.").postponed()
+    alternative = NextStep("Or wait.", is_alternative=True)
+    advice = later + as_advice("start n2", alternative, "start n3") + Advice(warnings=("Do not start both.",))
+    assert lines_of(advice) == [
+        "Next: Do not start both.",
+        "  1. start n2.",
+        "     Or wait.",
+        "  2. start n3",
+        "  Move the data.",
+    ]
 
 
 def test_chinese_has_the_same_layout():

@@ -12,6 +12,7 @@ from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.endings.conclusion import conclude_from_diagnosis
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.endings.run_advice import missing_hosts_advice
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, FileFault
@@ -98,16 +99,19 @@ def test_a_finished_run_never_advises_the_same_command():
     """After a restore, that would discard every write since."""
     lacking = Certificate("/n.pem", "", "", "", False, (), None, None, faults=(FileFault("/n.pem", "is missing"),))
     survey = with_node(healthy_survey(), "n3", certificates=(lacking,), **NO_STATUS)
-    text = missing_hosts_advice(survey, survey, missing=["n3"], unable={"n3": "/n.pem is missing"}, second_cluster=())
-    assert text.endswith("reissue the certificate and key, then run `fleetrecover recover`.")
+    text = missing_hosts_advice(
+        survey, survey, missing=["n3"], unable={"n3": "/n.pem is missing"}, second_cluster=()
+    ).text
+    assert text.endswith("reissue the certificate and key, then run `fleetrecover recover`")
 
 
 def test_diagnose_tells_the_way_back_in_the_words_of_the_last_screen():
     world, report = without("n2", "n3")
     survey, options = world.survey(), RecoverOptions(dead=frozenset({"n2", "n3"}))
     found = conclude_from_diagnosis(survey, diagnose(survey, options), options=options)
-    assert "start only n2" in found.next
-    assert found.next.partition(". ")[2] == report.next.partition(". ")[2]
+    advice = decide_next_steps(survey, found.diagnosis)
+    assert "start only n2" in advice.text
+    assert replace(advice, facts=()) == replace(report.next_steps, facts=())
     assert [each.message for each in found.diagnosis.findings if "restart policies" in each.message] == []
 
 

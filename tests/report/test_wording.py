@@ -10,9 +10,10 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.endings.conclusion import next_step_advice, non_voter_hosts
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.errors import InputError
 from fleetrecover.facts import RunDir, RunManifest, Survey
+from fleetrecover.next_steps import as_advice
 from fleetrecover.report.console import print_nothing_to_do
 from fleetrecover.report.diagnosis import describe_survivor_choice, print_diagnosis
 from fleetrecover.report.ending import print_finding
@@ -26,13 +27,13 @@ from tests.report.test_console import Screen
 
 
 def next_of(survey: Survey, wish: RecoverOptions) -> str:
-    return next_step_advice(diagnose(survey, wish), non_voter_hosts(survey), len(survey.nodes))
+    return decide_next_steps(survey, diagnose(survey, wish)).text
 
 
 def test_the_suggested_command_repeats_the_options_already_given() -> None:
     """Typed without it, it is refused, or another one survives."""
     lost = FakeFleet.broken(3, wiped=1, dead=1).survey()
-    assert next_of(lost, RecoverOptions(frozenset({"n3"}))).count("--dead n3`") == 2
+    assert next_of(lost, RecoverOptions(frozenset({"n3"}))).startswith("`fleetrecover recover --dead n3` will")
     assert "`fleetrecover recover --dead n3`" in str(diagnose(lost, RecoverOptions()).cause)
     shorter = FakeFleet.broken(3, wiped=1).survey()
     assert "`fleetrecover recover --survivor n2` will recover the cluster from n2" in next_of(
@@ -115,11 +116,12 @@ def test_a_blocking_finding_is_printed_once() -> None:
     survey = FakeFleet.broken(3).survey()
     told = diagnose(survey, RecoverOptions())
     same = [
-        Finding(Severity.ERROR, node, "x", "n1: a pod", "stop the kubelet" if not node else "") for node in ("n1", None)
+        Finding(Severity.ERROR, node, "x", "n1: a pod", as_advice("stop the kubelet" if not node else ""))
+        for node in ("n1", None)
     ]
     screen = Screen(100)
     print_diagnosis(screen.out, survey, replace(told, findings=tuple(same)))
-    assert screen.text.count("a pod") == 1 and screen.text.endswith("  2. stop the kubelet\n")
+    assert screen.text.count("a pod") == 1 and screen.text.count("stop the kubelet") == 1
 
 
 def test_a_node_is_named_once() -> None:
@@ -137,7 +139,7 @@ def test_a_node_is_named_once() -> None:
 def test_nothing_to_do_on_a_degraded_cluster_names_the_required_action() -> None:
     survey = FakeFleet.broken(3).survey()
     told = replace(diagnose(survey, RecoverOptions()), remedy=Remedy.NONE, verdict=Verdict.DEGRADED, why="n3 is away")
-    waits = Finding(Severity.WARNING, "n3", "member-unhealthy", "n3 is away", "bring n3 back", waits=True)
+    waits = Finding(Severity.WARNING, "n3", "member-unhealthy", "n3 is away", as_advice("bring n3 back"), waits=True)
     screen = Screen(100)
     print_nothing_to_do(screen.out, survey, replace(told, findings=(waits,)))
     assert screen.lines == [

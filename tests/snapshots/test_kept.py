@@ -295,7 +295,7 @@ def test_a_recovery_keeps_another_makers_snapshot_that_is_ahead_of_its_survivor(
     ahead, *_ = take(cluster)
     proof = Proof(survivors, 1, -1, 1, cluster.cluster_id, "3.5.16", bump=10**9)
     cluster.run_dirs = (RunDir("r1", "/k/r1", None, proof=proof),)
-    assert ahead in mark_snapshots_ahead_of_recovery(cluster.survey(), cluster, Quiet(), "r1")
+    assert ahead in mark_snapshots_ahead_of_recovery(cluster.survey(), cluster, Quiet(), "r1").text
     assert cluster.kept_files() == {ahead}
 
 
@@ -338,7 +338,7 @@ def test_a_host_that_cannot_be_used_is_left_out_of_marking_and_keeping(cluster):
     seen, transport, events = replace(cluster.survey(), nodes=(broken, second)), mock.Mock(), mock.Mock()
     assert not broken.is_accessible
     release_marks_of_undone_restore(seen, transport, events, "r1")
-    assert keep_marked_snapshots(replace(seen, nodes=(broken,)), transport, ReadCache()) == ""
+    assert keep_marked_snapshots(replace(seen, nodes=(broken,)), transport, ReadCache()).text == ""
     assert transport.mock_calls == events.mock_calls == []
     ahead, *_ = take(cluster)
     mark_snapshots_ahead_of_restore(seen, cluster, events, ChosenSnapshot("", "", "", 0, 1), run="r1")

@@ -78,13 +78,13 @@ def test_a_plan_can_be_done_task_by_task_as_each_says_which_is_next() -> None:
             done.append(first)
             told = single_step.describe_next_command(plan, done)
         assert len(done) == len(plan.steps)
-        assert told == "every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run"
+        assert told == "every step is done. Verify the cluster and finish the run: `fleetrecover recover`"
 
 
 def test_a_prerequisite_is_named_as_a_fab_task() -> None:
     for _, plan in plans():
         _, first = single_step.find_ready_task_steps(plan, "promote", None)
-        assert first.startswith(("`fab fence` (", "`fab start` (")), first
+        assert first.endswith((": `fab fence`", ": `fab start`")), first
         assert not any(kind.__name__ in first for kind in list_step_classes())
 
 

@@ -42,11 +42,14 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.endings.conclusion import Conclusion
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import RESEED, Hashes, NodeFacts, Problem, Proof, Survey
+from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.undo.clean import AcceptedLoss
 from fleetrecover.records.results import RecoveryReport
+from fleetrecover.report.refusal import end_with_error
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survivor.choice import Choice
@@ -96,6 +99,7 @@ class Answer:
     crash: str = ""
     survey: Survey | None = None
     refusal: FleetRecoverError | None = None
+    next_steps: Advice = NO_ADVICE  # as the screen has them
     is_available: bool | None = None  # what the last line of an undo says
     lowered_revision: bool = False  # whether an undo says to restart the clients
 
@@ -286,7 +290,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     },  # a world has no keys
     fleetrecover.flows.recovery.run: {
         "take_survey": survey_of,
-        "mark_snapshots_ahead_of_recovery": nothing,  # a world has no snapshots
+        "mark_snapshots_ahead_of_recovery": lambda *_, **__: NO_ADVICE,  # a world has no snapshots
         "query_missing_schedules": lambda *_: "",
         "compute_survivor_choice_losses": lambda *_: None,
     },
@@ -400,7 +404,7 @@ def type_in(world: World, command: Command) -> Answer:
         _DOERS[command.verb](world, command, answer)
     except FleetRecoverError as error:
         answer.code, answer.message = error.code, error.message
-        answer.refusal = error
+        answer.refusal, answer.next_steps = error, end_with_error(error).advice
         answer.report = getattr(error, "report", None)
         if error.hint:
             answer.hints.insert(0, (error.hint, None, "error"))
@@ -455,12 +459,13 @@ def _diagnose(world: World, command: Command, answer: Answer) -> None:
 
 def _advice(answer: Answer, told: Conclusion) -> None:
     answer.hints += [(f.advice, f.node, f.code) for f in told.diagnosis.findings if f.advice]
-    answer.hints.append((told.next, None, "next"))
+    answer.next_steps = decide_next_steps(answer.survey, told.diagnosis)
+    answer.hints.append((answer.next_steps.text, None, "next"))
 
 
 def _recover(world: World, command: Command, answer: Answer) -> None:
     report = fleetrecover.flows.recovery.flow.recover(build_environment(world, answer), command.options)
-    answer.report = report
+    answer.report, answer.next_steps = report, report.next_steps
     answer.code = getattr(report, "exit_code", 0)
     answer.message, answer.verification = report.outcome, report.verification
     following = getattr(report, "next", "")
@@ -475,7 +480,8 @@ def _verify(world: World, command: Command, answer: Answer) -> None:
     told = fleetrecover.flows.recovery.observe.check_and_conclude(survey, diagnose(survey, options), world, options)
     answer.verification, answer.verdict, answer.code = told.verification, told.verdict.value, told.exit_code
     answer.message = told.diagnosis.why
-    answer.hints.append((told.next, None, "next"))
+    answer.next_steps = decide_next_steps(survey, told.diagnosis)
+    answer.hints.append((answer.next_steps.text, None, "next"))
 
 
 def _undo(world: World, command: Command, answer: Answer) -> None:

@@ -503,7 +503,7 @@ def test_the_host_on_which_the_leader_may_run_is_named():
     o = Outage(28043)
     assert o[1].trouble == "login" and o[1].process.leads and o[1].disk.member == 2
     o.by_hand("mv /var/lib/etcd/member /var/lib/etcd/member.copy", "n2")
-    assert "n1 is powered on, but the login failed" in str(o.recover().hints)
+    assert "fix the login to n1" in str(o.recover().hints)
     o.ends_as()
 
 

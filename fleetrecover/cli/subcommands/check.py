@@ -59,7 +59,7 @@ def _check_one_cluster(without: str | None, prometheus: Path | None) -> int:
     metrics.add_report(report)
     _write_metrics_file(metrics.render(), prometheus)
     if settings.json:
-        print_json(check_document(report))
+        print_json(check_document(report), report.next_steps)
     else:
         print_check_report(settings.out, report, verbose=settings.verbose)
     return report.exit_code

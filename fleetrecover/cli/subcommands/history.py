@@ -19,6 +19,7 @@ from fleetrecover.cli.context import (
 from fleetrecover.cli.params import At, Yes
 from fleetrecover.errors import Degraded, UsageError
 from fleetrecover.language import _
+from fleetrecover.next_steps import NO_ADVICE, as_advice
 
 if TYPE_CHECKING:
     from fleetrecover.flows.history import OpenHistory
@@ -99,8 +100,9 @@ def _find_and_print_deletions(
     from fleetrecover.history.deletions import Scope, list_deletions_in_scope
     from fleetrecover.history.overwrites import find_overwrites
     from fleetrecover.history.terminating import list_terminating_objects
+    from fleetrecover.history.undelete.history_listing import build_deletion_listing
     from fleetrecover.kubernetes.objects import namespace_of
-    from fleetrecover.report.history import history_document, print_history
+    from fleetrecover.report.history import history_advice, history_document, print_history
 
     scope = Scope(tuple(filter(None, namespaces)), prefix, since or 0)
     overwrites = None if since is None else find_overwrites(open_history.keys, scope)
@@ -113,7 +115,8 @@ def _find_and_print_deletions(
             _("the earlier history cannot be read, and may have deletions"), _SNAPSHOTS
         )
     if settings.json:
-        print_json(history_document(cluster, open_history, found, begun, scope=scope, overwrites=overwrites))
+        advice = history_advice(open_history, build_deletion_listing(open_history.keys, found, begun, scope), scope)
+        print_json(history_document(cluster, open_history, found, begun, scope=scope, overwrites=overwrites), advice)
     else:
         print_history(
             settings.out,
@@ -185,7 +188,12 @@ def undelete(
     """
     from fleetrecover.flows.undelete import flow
     from fleetrecover.flows.undelete.selection import UndeleteOptions
-    from fleetrecover.report.history import print_undelete_plan, print_undelete_result, undelete_document
+    from fleetrecover.report.history import (
+        print_undelete_plan,
+        print_undelete_result,
+        replace_advice,
+        undelete_document,
+    )
 
     dated = at is not None or snapshot is not None
     rows = _distinct_option_values(deletion)
@@ -222,7 +230,11 @@ def undelete(
             options,
         )
     if settings.json:
-        print_json(undelete_document(fleet.cluster, report))
+        is_replaceable = any(not each.protected for each in report.plan.conflicts)
+        print_json(
+            undelete_document(fleet.cluster, report),
+            as_advice(*replace_advice(report.plan)) if is_replaceable else NO_ADVICE,
+        )
     elif dry_run:
         print_undelete_plan(settings.out, fleet.cluster, report, verbose=settings.verbose)
         print_message(_("Dry run: nothing was changed."))

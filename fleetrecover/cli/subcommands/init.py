@@ -27,6 +27,7 @@ from fleetrecover.cli.source import (
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
 from fleetrecover.language.message import join_paragraphs
+from fleetrecover.next_steps import Advice, as_advice
 
 if TYPE_CHECKING:
     from fleetrecover.inventory.draft import Draft
@@ -63,6 +64,7 @@ def init(
     """Write an inventory from one node, or from the file of the tool that installed the cluster. Changes no node."""
     from fleetrecover.inventory.draft import hoist_shared_settings, render_inventory_toml
     from fleetrecover.remote.handover import share_connections
+    from fleetrecover.report.ending import print_next_steps
     from fleetrecover.util.files import write_private
 
     to_stdout = str(output) == "-"
@@ -89,7 +91,10 @@ def init(
     text = render_inventory_toml(draft, output)
     if settings.json:
         rows = [{"name": row.name, "address": row.address, "etcd_address": row.etcd_address} for row in draft.rows]
-        print_json({"schema": 1, "cluster": draft.cluster, "hosts": rows, "file": None if to_stdout else str(output)})
+        print_json(
+            {"schema": 1, "cluster": draft.cluster, "hosts": rows, "file": None if to_stdout else str(output)},
+            _advise_on_draft(draft),
+        )
     if to_stdout and not settings.json:
         typer.echo(text.encode(), nl=False)  # TOML is UTF-8 in every locale
     elif not to_stdout:
@@ -98,14 +103,12 @@ def init(
         print_draft_hosts_and_notes(draft, "")
     else:
         print_draft_summary(draft, output)
-    _print_next_steps(draft)
+    print_next_steps(settings.err, _advise_on_draft(draft))
 
 
-def _print_next_steps(draft: Draft) -> None:
-    from fleetrecover.report.ending import print_next_steps
-
+def _advise_on_draft(draft: Draft) -> Advice:
     advice = [_("review it, then run `fleetrecover diagnose`")]
     if draft.snapshot:
         restore = shlex.join(("fleetrecover", "snapshot", "restore", draft.snapshot))
         advice.append(_("If no other host has the cluster's data, `{restore}` restores the snapshot.", restore=restore))
-    print_next_steps(settings.err, [join_paragraphs(advice)])
+    return as_advice(join_paragraphs(advice))

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import asdict, replace
+from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -43,7 +44,8 @@ from fleetrecover.cli.params import (
 from fleetrecover.cli.source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, resolve_key_file
 from fleetrecover.cli.source_inventory import WrittenInventory, open_fleet_with_cache, reuse_or_write_inventory
 from fleetrecover.errors import Degraded, Undetermined, UsageError
-from fleetrecover.language import _, code_to_message, pluralize
+from fleetrecover.language import _, code_to_message, join_text, pluralize
+from fleetrecover.next_steps import Advice, as_advice
 
 if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
@@ -120,7 +122,7 @@ def diagnose(
                 origin, build_recover_options(dead, survivor, base=base, accept_damage=accept_damage)
             )
         )
-    from fleetrecover.cluster.options import Remedy
+    from fleetrecover.endings.next import NOTHING_TO_DO, decide_next_steps
     from fleetrecover.flows.lost_writes import collect_lost_keys_for_diagnosis
     from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
     from fleetrecover.records.documents import diagnosis_document
@@ -139,26 +141,34 @@ def diagnose(
             found, transport, check_snapshots_for_diagnosis(fleet, transport, found, diagnosis)
         )
         trials = run_trial_boots(found, diagnosis, transport) if trial else []
-    if settings.fab_options is not None and diagnosis.cause is not None:
-        from fleetrecover.flows.recovery.single_step import rewrite_advice_for_fab
-
-        cause = replace(diagnosis.cause, advice=rewrite_advice_for_fab(diagnosis.cause.advice, "diagnose", survivor))
-        findings = tuple(cause if each == diagnosis.cause else each for each in diagnosis.findings)
-        diagnosis = replace(diagnosis, cause=cause, findings=findings)
+    advice = decide_next_steps(found, diagnosis)
+    if settings.fab_options is not None:
+        advice = _advise_fab_tasks(advice, diagnosis, survivor)
     if settings.json:
-        print_json(
-            diagnosis_document(found, diagnosis) | ({"trial": [asdict(each) for each in trials]} if trial else {})
-        )
+        document = diagnosis_document(found, diagnosis) | {"next": advice.text or NOTHING_TO_DO}
+        print_json(document | ({"trial": [asdict(each) for each in trials]} if trial else {}), advice)
     else:
-        next_step = None
-        if settings.fab_options is not None and diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
-            next_step = _("`fab plan{options}` shows every step and the first task", options=settings.fab_options)
-        if settings.fab_options is not None and diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None:
-            next_step = _("`fab fence{options}` shows the plan and begins the recovery", options=settings.fab_options)
         for each in trials:
             _print_trial(each)
-        print_diagnosis(settings.out, found, diagnosis, verbose=settings.verbose, next_step=next_step)
+        by_fab = None if settings.fab_options is None else advice
+        print_diagnosis(settings.out, found, diagnosis, verbose=settings.verbose, advice=by_fab)
     raise typer.Exit(diagnosis.verdict.exit_code)
+
+
+def _advise_fab_tasks(advice: Advice, diagnosis: Diagnosis, survivor: str | None) -> Advice:
+    """Return the advice of `fab diagnose`, which names a task in place of `recover`."""
+    from fleetrecover.cluster.options import Remedy
+    from fleetrecover.diagnosis.suggestions import suggested_commands
+    from fleetrecover.flows.recovery.single_step import rewrite_advice_for_fab
+
+    if diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None:
+        task = _("`fab fence{options}` shows the plan and begins the recovery", options=settings.fab_options)
+    elif diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
+        task = _("`fab plan{options}` shows every step and the first task", options=settings.fab_options)
+    else:
+        return rewrite_advice_for_fab(advice, "diagnose", survivor)
+    cures = takewhile(lambda step: diagnosis.command not in suggested_commands(step.text), advice.steps)
+    return as_advice(*cures, task)
 
 
 def _diagnose_and_ask_password(surveyed: Survey, options: RecoverOptions) -> Diagnosis:
@@ -180,8 +190,8 @@ def _rewrite_hints_for_fab(task: str, survivor: str | None) -> Iterator[None]:
     except Undetermined as error:
         from fleetrecover.flows.recovery.single_step import rewrite_advice_for_fab
 
-        if settings.fab_options is not None and error.hint:
-            error.hint = rewrite_advice_for_fab(error.hint, task, survivor)
+        if settings.fab_options is not None:
+            error.next_steps = rewrite_advice_for_fab(error.next_steps, task, survivor)
         raise
 
 
@@ -284,7 +294,7 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
     if output is not None:
         write_private(output, format_plan_file(document))
         recovery_plan = replace(recovery_plan, exact=True)
-        argument = shlex.quote(str(output)) + diagnosis.options
+        argument = shlex.join((str(output), *diagnosis.command.all_arguments[1:]))
         print_message(
             _(
                 "saved to {output}; `fleetrecover recover --plan {argument}` runs exactly this plan",
@@ -306,17 +316,19 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
             print_with_pager(settings.out, lambda out: print_plan(out, found, diagnosis, recovery_plan))
     if settings.fab_options is not None:
         from fleetrecover.flows.recovery.single_step import describe_next_command
+        from fleetrecover.report.ending import print_next_steps
 
-        print_message(describe_next_command(recovery_plan, (), settings.fab_options))
+        print_next_steps(settings.err, as_advice(describe_next_command(recovery_plan, (), settings.fab_options)))
 
 
 def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
     from fleetrecover.endings.conclusion import drop_recover_promises
+    from fleetrecover.endings.next import decide_next_steps
     from fleetrecover.report.console import print_nothing_to_do
 
     if settings.json:
         base = {"schema": 1, "cluster": found.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
-        print_json({**base, "excluded": [], "stages": []})
+        print_json({**base, "excluded": [], "stages": []}, decide_next_steps(found, diagnosis))
     else:
         print_nothing_to_do(settings.out, found, drop_recover_promises(diagnosis))
 
@@ -430,7 +442,7 @@ def _recover_and_print_report(
         is_attended = yes is None and saved_plan is None and not settings.json and sys.stdin.isatty()
         report = recover_interactively(env, options) if is_attended else flow.recover(env, options, agreed=saved_plan)
     if settings.json:
-        print_json(report_document(report))
+        print_json(report_document(report), report.next_steps)
     else:
         print_recovery_report(settings.out, report, verbose=settings.verbose)
     raise typer.Exit(report.exit_code)
@@ -440,6 +452,7 @@ def _recover_and_print_report(
 def verify() -> None:
     """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
     from fleetrecover.cluster.options import RecoverOptions
+    from fleetrecover.endings.next import NOTHING_TO_DO, decide_next_steps
     from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
     from fleetrecover.records.documents import verification_document
     from fleetrecover.report.diagnosis import print_verified_cluster
@@ -449,7 +462,10 @@ def verify() -> None:
         conclusion = check_and_conclude(found, _diagnose_and_ask_password(found, options), transport, options)
     if settings.json:
         rest = {"cluster": fleet.cluster, "verdict": conclusion.verdict.value, "missing": list(conclusion.missing)}
-        print_json(verification_document(conclusion.verification) | rest | {"next": conclusion.next})
+        advice = decide_next_steps(found, conclusion.diagnosis)
+        print_json(
+            verification_document(conclusion.verification) | rest | {"next": advice.text or NOTHING_TO_DO}, advice
+        )
     else:
         print_verified_cluster(settings.out, found, conclusion, verbose=settings.verbose)
     raise typer.Exit(conclusion.exit_code)
@@ -480,7 +496,7 @@ def step(
     from fleetrecover.report.tables import print_wrapped
     from fleetrecover.steps import AddMember, Stage
 
-    result_text = _("the run is finished")
+    result_text = ""
     is_last = False
     done: list[str] = []
 
@@ -535,25 +551,29 @@ def _finish_run(env: RecoverEnvironment, options: RecoverOptions) -> tuple[Recov
     result = finish_run(env, options)
     if isinstance(result, Plan):
         return None, describe_next_command(result, (), settings.fab_options or "")
-    return result, _("the run is finished")
+    return result, ""
 
 
 def _print_task_result(
     task: str, hosts: Sequence[str], outcomes: Sequence[StepResult], following: str, report: RecoveryReport | None
 ) -> None:
+    from fleetrecover.endings.triage import Ending
     from fleetrecover.records.documents import report_document, step_result_document
     from fleetrecover.report.console import print_recovery_report
-    from fleetrecover.report.tables import print_wrapped
+    from fleetrecover.report.ending import print_ending
 
     if settings.json:
         steps = [step_result_document(outcome) for outcome in outcomes]
         finished = {} if report is None else {"report": report_document(report)}
-        print_json({"schema": 1, "task": task, "steps": steps, "next": following, **finished})
+        text = _("next: {command}", command=following) if following else _("the run is finished")
+        advice = as_advice(following) if report is None else report.next_steps
+        print_json({"schema": 1, "task": task, "steps": steps, "next": text, **finished}, advice)
         return
-    if hosts:
-        line = _("{task}: done on {hosts}; {details}", task=task, hosts=", ".join(hosts), details=following)
-    else:
-        line = _("{task}: not needed; {details}", task=task, details=following)
-    print_wrapped(settings.out, line)
+    result = (
+        _("{task}: done on {hosts}", task=task, hosts=", ".join(hosts)) if hosts else _("{task}: not needed", task=task)
+    )
+    if not following:
+        result = join_text("; ", [result, _("the run is finished")])
+    print_ending(settings.out, Ending(cause=result, advice=as_advice(following)))
     if report is not None:
         print_recovery_report(settings.out, report, verbose=settings.verbose)

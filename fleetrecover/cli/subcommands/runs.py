@@ -21,6 +21,7 @@ from fleetrecover.cli.context import (
 from fleetrecover.cli.params import Yes
 from fleetrecover.errors import Degraded, FleetRecoverError, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.next_steps import Advice, as_advice
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -70,27 +71,29 @@ def undo(
         env = _build_undo_environment(fleet, transport, yes, dry_run=dry_run)
         done = undo_run(env, wanted, accepted, keep_revision=keep_revision)
     if settings.json:
-        print_json(_undo_report_document(done))
+        print_json(_undo_report_document(done), _advise_after_undo(done))
     else:
         _print_undo_result(done)
     if done.kubernetes.failed_kubelets:
         raise typer.Exit(Degraded.code)
 
 
-def _print_undo_result(done: UndoReport) -> None:
+def _advise_after_undo(done: UndoReport) -> Advice:
     from fleetrecover.endings.run_advice import restart_clients_advice
-    from fleetrecover.endings.triage import Ending
     from fleetrecover.report.advice import DIAGNOSE_ADVICE
+
+    if done.outcome != "nothing" and not done.is_available:
+        return as_advice(done.kubernetes.advice, DIAGNOSE_ADVICE)
+    return as_advice(done.kubernetes.advice, restart_clients_advice() if done.lowered_revision else None)
+
+
+def _print_undo_result(done: UndoReport) -> None:
+    from fleetrecover.endings.triage import Ending
     from fleetrecover.report.console import print_kubernetes_health, print_verification
     from fleetrecover.report.ending import print_ending
 
-    steps = [done.kubernetes.advice]
-    if done.outcome != "nothing" and not done.is_available:
-        steps.append(DIAGNOSE_ADVICE)
-    elif done.lowered_revision:
-        steps.append(restart_clients_advice())
     result, *facts = _describe_undo_result(done)
-    ending = Ending(cause=result, facts=tuple(facts), steps=tuple(filter(None, steps)))
+    ending = Ending(cause=result, advice=Advice(facts=tuple(facts)) + _advise_after_undo(done))
 
     def print_details(to: Console, __: object) -> None:
         if done.verification is not None:
@@ -139,6 +142,7 @@ def clean(
     """Delete a run's backups once the cluster is healthy."""
     from fleetrecover.flows.undo.cleanup import delete_run_backups
     from fleetrecover.records.journal import state_directory
+    from fleetrecover.report.ending import print_next_steps
     from fleetrecover.report.tables import print_wrapped
 
     wanted = _require_run_or_option(run, "" if finished else None, "--finished")
@@ -152,12 +156,16 @@ def clean(
         for each in runs:
             with _prefix_error_with_cleaned_runs(done, each):
                 done.append(delete_run_backups(env, each, accepted, confirmed=bool(done)))
-    if settings.json:
-        print_json(
-            _undo_report_document(done[0])
-            if wanted
-            else {"schema": 1, "runs": [_undo_report_document(each) for each in done]}
+    secrets = sorted((state_directory() / fleet.cluster).glob("*-rkestate.zip"))
+    advice = as_advice(
+        *(
+            _("{path} still holds the cluster's private keys. Delete it once you have cluster.rkestate.", path=path)
+            for path in secrets
         )
+    )
+    if settings.json:
+        documents = list(map(_undo_report_document, done))
+        print_json(documents[0] if wanted else {"schema": 1, "runs": documents}, advice)
         return
     for each in done:
         print_wrapped(
@@ -166,11 +174,7 @@ def clean(
         )
     if not done:
         print_wrapped(settings.out, _("Nothing to do: no finished or undone run has backups."))
-    for path in sorted((state_directory() / fleet.cluster).glob("*-rkestate.zip")):
-        print_wrapped(
-            settings.out,
-            _("{path} still holds the cluster's private keys. Delete it once you have cluster.rkestate.", path=path),
-        )
+    print_next_steps(settings.out, advice)
 
 
 @contextmanager

@@ -22,11 +22,13 @@ from fleetrecover.cli.context import (
 )
 from fleetrecover.cli.group import CommandGroup
 from fleetrecover.cli.params import At, BumpRevision, Dead, PatroniPrimary, Yes, build_recover_options
-from fleetrecover.errors import Degraded, InputError, Refused, Undetermined, UsageError
+from fleetrecover.errors import Degraded, InputError, Refused, StoppedPartWay, Undetermined, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.next_steps import NO_ADVICE
 
 if TYPE_CHECKING:
     from fleetrecover.snapshots.prune import Pruning
+    from fleetrecover.snapshots.save import SavedSnapshot
 
 app = typer.Typer(
     help=_("List, save, restore and schedule snapshots."),
@@ -100,8 +102,6 @@ def save(
     ] = None,
 ) -> None:
     """Take a snapshot from a running member now, and copy it to every reachable node."""
-    from fleetrecover.diagnosis.suggestions import Rerun
-    from fleetrecover.errors import StoppedPartWay
     from fleetrecover.report.snapshots import print_save_result, save_result_document
     from fleetrecover.snapshots.save import save_snapshot
 
@@ -110,10 +110,21 @@ def save(
         saved = save_snapshot(
             fleet, transport, events, name, fetch_to=fetch, progress=report_transfer_progress, member=member
         )
-    if settings.json:
-        print_json(save_result_document(fleet.cluster, saved))
-    else:
+    error = _build_partial_save_error(saved, member)
+    if not settings.json:
         print_save_result(settings.out, saved)
+        if error is not None:
+            raise error
+        return
+    print_json(save_result_document(fleet.cluster, saved), NO_ADVICE if error is None else error.next_steps)
+    if error is not None:  # raising it would add a second document to stdout
+        print_message(format_text("{} → {}", error.message, error.hint))
+        raise typer.Exit(error.code)
+
+
+def _build_partial_save_error(saved: SavedSnapshot, member: str | None) -> StoppedPartWay | None:
+    from fleetrecover.diagnosis.suggestions import Rerun
+
     missing = join_text("; ", (format_text("{}: {}", node, why) for node, why in saved.placed.items() if why))
     if saved.upload_error:
         problem = _(
@@ -128,13 +139,10 @@ def save(
             "the snapshot {saved} is good, but it is not on every node: {details}", saved=saved.name, details=missing
         )
     else:
-        return
+        return None
     again = Rerun(("snapshot", "save", *(("--from", member) if member else ())))
     finish = _("{steps}, then save a new snapshot: `{command}`", steps=first, command=again)
-    if settings.json:  # An error would add a second document to stdout.
-        print_message(format_text("{} → {}", problem, finish))
-        raise typer.Exit(StoppedPartWay.code)
-    raise StoppedPartWay(problem, hint=finish)
+    return StoppedPartWay(problem, hint=finish)
 
 
 Like = Annotated[
@@ -247,7 +255,7 @@ def restore(
             return
         report = restore_snapshot(env, wanted)
     if settings.json:
-        print_json(restore_result_document(fleet.cluster, report))
+        print_json(restore_result_document(fleet.cluster, report), report.next_steps)
     else:
         print_restore_result(settings.out, report, verbose=settings.verbose)
     if report.lacks_members or not report.verification.ok:

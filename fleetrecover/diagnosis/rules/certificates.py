@@ -11,10 +11,10 @@ from fleetrecover.commands.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBEL
 from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, node_permission_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.installers import rke_rebuild_advice
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice
-from fleetrecover.errors import SAME_COMMAND
+from fleetrecover.diagnosis.suggestions import OnHost, render_advice, then_recover
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.next_steps import NextStep, then_again
 from fleetrecover.runtime import manual
 from fleetrecover.util.timestamps import format_utc_timestamp, parse_iso_timestamp
 
@@ -22,7 +22,7 @@ BAD_FILE = FindingType(
     "certificate-file",
     Severity.ERROR,
     "{node}: {path} {problem}",
-    N_("restore the matching file from a backup, or reissue the certificate and key, then run {again}"),
+    then_again(N_("restore the matching file from a backup, or reissue the certificate and key")),
     check="certificates",
 )
 
@@ -39,7 +39,7 @@ def tls_file_findings(survey: Survey, node: NodeFacts) -> tuple[Finding, ...]:
     if not found or node.containers:
         return found
     paths = ", ".join(fault.path for fault in list_tls_file_faults(node))
-    return (NO_CERTIFICATES.build_finding(node.name, paths=paths, advice=found[0].advice),)
+    return (NO_CERTIFICATES.build_finding(node.name, paths=paths, advice=found[0].next_steps),)
 
 
 _FROM_RKE = _(
@@ -81,19 +81,17 @@ def _tls_file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Find
     return BAD_FILE.build_finding(node.name, path=fault.path, problem=fault.what, advice=advice)
 
 
-RENEW = _(
-    "renew it (RKE: `{rotate}`, Rancher: Rotate Certificates), then run {again}",
-    again=SAME_COMMAND,
-    rotate=manual.rke_rotate_certificates(),
+RENEW = then_again(
+    _("renew it (RKE: `{rotate}`, Rancher: Rotate Certificates)", rotate=manual.rke_rotate_certificates())
 )
 
 
-def _renewal_advice(survey: Survey, node: NodeFacts, path: str) -> str:
+def _renewal_advice(survey: Survey, node: NodeFacts, path: str) -> NextStep:
     """Return how the platform that has issued a certificate renews it."""
     if is_rke(survey):
         return RENEW
     if path not in KUBEADM_FILES:
-        return render_advice("renew it with the tool that issued it, then run `{recover}`")
+        return then_recover(_("renew it with the tool that issued it"))
     renewals, kubelets = [], []
     for each in survey.nodes:
         expired = {found.path: found for found in each.kubeadm_certificates}
@@ -103,10 +101,8 @@ def _renewal_advice(survey: Survey, node: NodeFacts, path: str) -> str:
         if expired or (each.name == node.name and path != KUBELET_CONFIG):
             renewals.append((each.host, manual.kubeadm_renew_certificates()))
     lines = [format_text("`{}`", line) for line in format_ssh_lines(survey.fleet, [*renewals, *kubelets])]
-    return render_advice(
-        "run {commands}. Then `{recover}` restarts the components that still use the old certificates",
-        commands=join_text(_(" and "), lines),
-    )
+    # `recover` restarts the components that still use the old certificates.
+    return then_recover(_("run {commands}", commands=join_text(_(" and "), lines)))
 
 
 def _advertised_address(node: NodeFacts) -> str:
@@ -127,14 +123,14 @@ _KUBEADM_EXPIRED = CERTIFICATE_EXPIRED.with_wording(N_("{node}: certificates in 
 
 NOT_YET_VALID = CERTIFICATE_EXPIRED.with_wording(
     N_("{node}: certificate {path} is not valid before {time}"),
-    N_("{node}'s clock shows {now}: correct it (chrony, timedatectl), then run {again}"),
+    then_again(N_("{node}'s clock shows {now}: correct it (chrony, timedatectl)")),
 )
 
 CA_EXPIRED = FindingType(
     "certificate-ca-expired",
     Severity.ERROR,
     N_("{certificate} was issued by a CA that expired {time}, so TLS connections with it fail for members and clients"),
-    N_("renew the CA and its certificates, then run {again}"),
+    then_again(N_("renew the CA and its certificates")),
     headline=True,
 )
 

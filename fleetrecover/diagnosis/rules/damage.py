@@ -99,7 +99,7 @@ def explain_no_survivor_by_damage(survey: Survey, no_survivor: Finding) -> Findi
         if found.advice
         else no_survivor.advice
     )
-    return replace(found, advice=advice)
+    return found.with_advice(advice)
 
 
 def has_corrupt_alarm(survey: Survey) -> bool:

@@ -18,6 +18,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import AbsentDisk, DataDir, DataUser, NodeFacts, Survey
 from fleetrecover.language import N_, _
+from fleetrecover.next_steps import then_again
 from fleetrecover.runtime import manual, runtime_of
 from fleetrecover.util.timestamps import format_utc_timestamp
 
@@ -102,7 +103,7 @@ _CONTAINER_USES_DATA = FindingType(
     "data-in-use",
     Severity.ERROR,
     N_("{node}: container {name} uses etcd's data through its mount {path}, so the data cannot be moved"),
-    N_("run `{stop}`, then run {again}"),
+    then_again(N_("run `{stop}`")),
     check="space",
     degrades=False,
     waits=True,
@@ -110,29 +111,29 @@ _CONTAINER_USES_DATA = FindingType(
 
 _POD_USES_DATA = _CONTAINER_USES_DATA.with_wording(
     _CONTAINER_USES_DATA.message,
-    N_("run `{stop}`, then run {again}. If the kubelet starts that pod again, stop the kubelet first"),
+    then_again(N_("run `{stop}`. If the kubelet starts that pod again, stop the kubelet first")),
 )
 
 _PROCESS_USES_DATA = _CONTAINER_USES_DATA.with_wording(
     N_("{node}: process {name} (PID {id}) uses etcd's data in {path}, so the data cannot be moved"),
-    N_("wait until it exits, or run `{stop}`. Then run {again}"),
+    then_again(N_("wait until it exits, or run `{stop}`")),
 )
 
 _ETCD_USES_DATA = _PROCESS_USES_DATA.with_wording(
     _PROCESS_USES_DATA.message,
-    N_("run `{stop}`. If the process is still there after 10 seconds, run `{kill}`. Then run {again}"),
+    then_again(N_("run `{stop}`. If the process is still there after 10 seconds, run `{kill}`")),
 )
 
 _USERS_UNKNOWN = _CONTAINER_USES_DATA.with_wording(
     N_("{node}: the search for other users of etcd's data fails, so the data cannot be moved: {problem}"),
-    N_("correct that error on {node}, then run {again}"),
+    then_again(N_("correct that error on {node}")),
 )
 
 _FOREIGN_BACKUP_DIR = FindingType(
     "foreign-backup-dir",
     Severity.ERROR,
     N_("{node}: {path} is a symbolic link or belongs to another user, so etcd's WAL cannot be backed up there"),
-    N_("run `{move}`, then run {again}"),
+    then_again(N_("run `{move}`")),
     check="space",
     degrades=False,
     waits=True,
@@ -195,7 +196,7 @@ _NO_SPACE_FOR_UNDO = FindingType(
     "undo-space",
     Severity.ERROR,
     N_("{node}: the undo has to copy {needed:,.0f} MB to {path}, where only {free:,.0f} MB are free"),
-    N_("free {missing:,.0f} MB on that filesystem, then run the same command again"),
+    then_again(N_("free {missing:,.0f} MB on that filesystem")),
     degrades=False,
 )
 

@@ -61,7 +61,7 @@ def etcd_binaries_findings(survey: Survey) -> Iterator[Finding]:
 def require_etcd_binaries(survey: Survey) -> None:
     """Raise Refused if a server has no usable programs and cannot get them."""
     for finding in etcd_binaries_findings(survey):
-        raise Refused.with_nothing_changed(finding.message, hint=finding.advice)
+        raise Refused.with_nothing_changed(finding.message, hint=finding.next_steps)
 
 
 def _describe_why_binaries_unusable(survey: Survey, node: NodeFacts, wanted: tuple[int, ...]) -> str | None:

@@ -16,19 +16,29 @@ from fleetrecover.cluster.symptoms import has_failed_corruption_check
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA
 from fleetrecover.diagnosis.rules.reachability import lost_peer_address_finding
+from fleetrecover.diagnosis.suggestions import then_recover
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text, ngettext, pluralize
 from fleetrecover.runtime import runtime_of
 
-EXITS = FindingType("etcd-exits", Severity.ERROR, N_("{node}: etcd exits on intact data: {error}"), waits=True)
+EXITS = FindingType(
+    "etcd-exits",
+    Severity.ERROR,
+    N_("{node}: etcd exits on intact data: {error}"),
+    then_recover(N_("fix that error")),
+    waits=True,
+    prevents_start=True,
+)
 
 NOT_LAUNCHED = EXITS.with_wording(N_("{node}: {launcher} cannot start etcd: {error}"))
 
 _AWAITS_SERVER = EXITS.with_wording(
     N_("{node}: {unit} waits for its join address, which cannot serve without quorum: {error}"),
-    N_(
-        "a server that has its data needs no such address. Remove `server:` from {config}, or `--server` from the unit, "
-        "then run `{recover}`"
+    then_recover(
+        N_(
+            "a server that has its data needs no such address. Remove `server:` from {config}, or `--server` from "
+            "the unit"
+        )
     ),
 )
 
@@ -87,9 +97,11 @@ PEERS_BLOCKED = FindingType(
     "peers-blocked",
     Severity.ERROR,
     N_("the members cannot connect to each other at {addresses}"),
-    N_(
-        "their data is intact. Check that the hosts still have these addresses, and allow them in the firewalls and "
-        "routes between the hosts. Then run `{recover}`"
+    then_recover(
+        N_(
+            "their data is intact. Check that the hosts still have these addresses, and allow them in the "
+            "firewalls and routes between the hosts"
+        )
     ),
     check="ports",
     headline=True,
@@ -97,12 +109,12 @@ PEERS_BLOCKED = FindingType(
 
 _CUT_OFF = PEERS_BLOCKED.with_wording(
     N_("{node} is cut off from {peer}: no connection to {addresses}, which a firewall probably blocks"),
-    N_("allow {addresses} in the firewalls and routes between the hosts, then run `{recover}`"),
+    then_recover(N_("allow {addresses} in the firewalls and routes between the hosts")),
 )
 
 DIFFERENT_CAS = WRONG_CA.with_wording(
     N_("the members trust different CAs: {sides}"),
-    N_("put the same CA in {path} on every host, with certificates that it has issued. Then run `{recover}`"),
+    then_recover(N_("put the same CA in {path} on every host, with certificates that it has issued")),
 )
 
 _FOREIGN_ISSUER = DIFFERENT_CAS.with_wording(

@@ -65,6 +65,7 @@ CLUSTER_EMPTY = FindingType(
     Severity.INFO,
     N_("the cluster on {names} is empty: nothing was ever written to it"),
     N_("if it is not new: {restore}"),
+    always_shown=True,
 )
 
 
@@ -203,7 +204,7 @@ def _duplicate_host_finding(survey: Survey, one: NodeFacts, other: NodeFacts) ->
         return with_conflict_sides(
             SAME_MEMBER.build_finding(other.name, problem=describe_histories(sides, message), advice=advice), sides
         )
-    check = render_advice(SAME_MACHINE.advice, names=names)
+    check = SAME_MACHINE.build_finding(None, names=names).advice
     advice = render_advice(
         "{check}; if they are two machines, {move}", check=check, move=_move_copy_away_advice(survey, one, other)
     )

@@ -34,9 +34,10 @@ from fleetrecover.diagnosis.rules.reachability import ADDRESS_GONE, lost_peer_ad
 from fleetrecover.diagnosis.rules.runs import remaining_backup_findings
 from fleetrecover.diagnosis.rules.unconfigured import unconfigured_etcd_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun
+from fleetrecover.diagnosis.suggestions import OnHost, Rerun, then_recover
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _
+from fleetrecover.next_steps import then_again
 
 CLOCK_WARNING = 1.0
 CLOCK_ERROR = 30.0
@@ -103,7 +104,7 @@ DISK_FULL = FindingType(
     "space",
     Severity.ERROR,
     N_("{node}: {left} on the filesystem of {path}: etcd cannot write there"),
-    N_("free {missing:,.0f} MB on it, then run {again}"),
+    then_again(N_("free {missing:,.0f} MB on it")),
     check="space",
     degrades=False,
     headline=True,
@@ -145,7 +146,7 @@ READ_ONLY = FindingType(
     "read-only",
     Severity.ERROR,
     N_("{node}: the filesystem of {path} is read-only, so etcd cannot run"),
-    N_("find out why (`dmesg`), remount it read-write, then run `{recover}`"),
+    then_recover(N_("find out why (`dmesg`), remount it read-write")),
     check="space",
     headline=True,
 )
@@ -155,7 +156,7 @@ _USER_MISSING = FindingType(
     "user-missing",
     Severity.ERROR,
     N_("{node}: the user {user} of etcd's unit does not exist"),
-    N_("run `{add}`, then `{recover}`"),
+    then_recover(N_("run `{add}`"), is_routine=True),
     check="image",
     headline=True,
 )
@@ -237,12 +238,17 @@ def _near_quota_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         yield NEAR_QUOTA.build_finding(node.name, percent=100 * node.db.size // quota, quota=quota / 1e6)
 
 
+def _explains_silent_port(survey: Survey, silent: Finding, other: Finding) -> bool:
+    return other.severity is Severity.ERROR and other.declared.check == silent.declared.check
+
+
 PEER_PORT_SILENT = FindingType(
     "peer-port",
     Severity.WARNING,
     N_("{node} gets no response from {host} at {address}:{port}"),
     N_("check the firewalls between them: members that cannot reach each other cannot elect a leader"),
     check="ports",
+    symptom_of=_explains_silent_port,
     degrades=False,
 )
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator
+from functools import partial
 
 from fleetrecover.cluster.instances import (
     configured_instance_name,
@@ -29,10 +30,12 @@ from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.diagnosis.advice import format_copy_data_out_line, missing_instance_advice, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, finding_type_of
+from fleetrecover.diagnosis.result import RETURNED
 from fleetrecover.diagnosis.rules.disks import data_hidden_by_mount_findings
 from fleetrecover.diagnosis.rules.rancher_container import rancher_advice, temporary_rancher_etcd_findings
+from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER, is_about_silent_host
 from fleetrecover.diagnosis.rules.supervisors import supervisor_findings
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice
+from fleetrecover.diagnosis.suggestions import OnHost, render_advice, then_recover
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import (
     FORBIDDEN,
@@ -46,6 +49,7 @@ from fleetrecover.facts import (
     Survey,
 )
 from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.next_steps import then_again
 from fleetrecover.runtime import (
     ENGINE_UNITS,
     KINDS,
@@ -59,13 +63,21 @@ from fleetrecover.runtime import (
     uses_systemd_unit,
 )
 
+
+def _explains_lack_of_access(survey: Survey, lack: Finding, other: Finding) -> bool:
+    """The warning about a host that is off, and is no member, quotes its error."""
+    return other.node == lack.node and other.code == HOST_NOT_MEMBER.code and is_about_silent_host(survey, lack)
+
+
+_lack_of_access = partial(FindingType, lacks_access=True, symptom_of=_explains_lack_of_access)
+
 CONNECTION_ERRORS = (
     *(
-        FindingType(kind, Severity.ERROR, "{problem}", check="login", degrades=False)
+        _lack_of_access(kind, Severity.ERROR, "{problem}", check="login", degrades=False)
         for kind in ("unreachable", "not-ready", "login", "host-key", "sudo")
     ),
     *(
-        FindingType(kind, Severity.ERROR, "{problem}", check="login")
+        _lack_of_access(kind, Severity.ERROR, "{problem}", check="login")
         for kind in ("remote", "command", "unknown", "too-much", "answer")
     ),
 )
@@ -86,7 +98,7 @@ def connection_and_runtime_findings(survey: Survey, options: RecoverOptions) -> 
     return found
 
 
-RUNTIME_DOWN = FindingType(
+RUNTIME_DOWN = _lack_of_access(
     "no-engine",
     Severity.ERROR,
     N_("{node}: `{cli}` is not responding: {problem}"),
@@ -98,12 +110,10 @@ RUNTIME_DOWN = FindingType(
 _ANSWER_OVER_LIMIT = RUNTIME_DOWN.with_wording(N_("{node} responds, but its etcd could not be looked up: {problem}"))
 
 _LAUNCHER_FAILS = RUNTIME_DOWN.with_wording(
-    N_("{node}: {unit} does not start: {error}"), N_("fix that error, then run `{start}` and `{recover}`")
+    N_("{node}: {unit} does not start: {error}"), then_recover(N_("fix that error, then run `{start}`"))
 )
 
-_LAUNCHER_MASKED = RUNTIME_DOWN.with_wording(
-    N_("{node}: the unit {unit} is masked"), N_("run `{start}` and `{recover}`")
-)
+_LAUNCHER_MASKED = RUNTIME_DOWN.with_wording(N_("{node}: the unit {unit} is masked"), then_recover(N_("run `{start}`")))
 
 
 def broken_launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
@@ -130,14 +140,16 @@ def runtime_down_finding(survey: Survey, node: NodeFacts) -> Finding:
     if runtime_name_of(survey.fleet, node.host) == "static-pod" and node.launcher is not None:
         cli = node.launcher.unit  # the kubelet's engine, for which `ctr` may not be the client
     finding_type = _ANSWER_OVER_LIMIT if node.is_answer_over_limit else RUNTIME_DOWN
-    return finding_type.build_finding(node.name, cli=cli, problem=problem, advice=runtime_down_advice(survey, node))
+    return finding_type.build_finding(
+        node.name, cli=cli, problem=problem, advice=then_again(runtime_down_advice(survey, node))
+    )
 
 
 _NAME_TAKEN = FindingType(
     "name-taken",
     Severity.ERROR,
     N_("{node}: the container {name} is not recognized as an etcd, and has the name that the member needs"),
-    N_("run `{rename}`, then run {again}"),
+    then_again(N_("run `{rename}`")),
     check="engine",
     degrades=False,
     waits=True,
@@ -769,12 +781,17 @@ def restart_policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
         yield NO_RESTART_POLICY.build_finding(node.name, instance=describe_instance(survey, node, own), command=command)
 
 
+def _explains_crash_loop(survey: Survey, loop: Finding, other: Finding) -> bool:
+    return other.node == loop.node and (other.severity is Severity.ERROR or other.code == RETURNED)
+
+
 CRASH_LOOP = FindingType(
     "crash-loop",
     Severity.WARNING,
     N_("{node}: {instance} is crash-looping{exit_code}"),
     N_("`{logs}` shows why"),
     check="autostart",
+    symptom_of=_explains_crash_loop,
 )
 
 

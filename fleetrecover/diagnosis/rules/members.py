@@ -21,6 +21,7 @@ from fleetrecover.cluster.removed_members import find_returned_members, hosts_ab
 from fleetrecover.cluster.symptoms import has_fault_outlasting_recovery
 from fleetrecover.diagnosis.advice import alarm_advice, format_stop_etcd_line, peer_url_update_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.result import RETURNED
 from fleetrecover.diagnosis.rules.hosts import STORED_ALARM
 from fleetrecover.diagnosis.rules.reachability import (
     HOST_NOT_MEMBER,
@@ -249,7 +250,7 @@ def membership_findings(
 
 
 MEMBER_RETURNED = FindingType(
-    "returned-member",
+    RETURNED,
     Severity.WARNING,
     N_("{node} has come back with the data of member {member}, which this cluster has removed"),
     N_("`{recover}` fences it, backs up its data, and adds it as a new member"),

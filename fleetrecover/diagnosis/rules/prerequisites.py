@@ -18,16 +18,17 @@ from fleetrecover.commands.causes import KUBEADM_FILES
 from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, pull_image_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA, WRONG_NAMES, certificate_validity_findings
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice
+from fleetrecover.diagnosis.suggestions import OnHost, then_recover
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.next_steps import NextStep
 from fleetrecover.runtime import manual, runtime_of
 
 PATHS_MISSING = FindingType(
     "path-missing",
     Severity.ERROR,
     N_("{node} lacks paths that etcd's definition names: {paths}"),
-    N_("copy them there, then run `{recover}`"),
+    then_recover(N_("copy them there")),
     check="certificates",
 )
 
@@ -46,7 +47,7 @@ NO_ETCDCTL = FindingType(
     "no-etcdctl",
     Severity.ERROR,
     N_("{node} has no etcdctl, neither beside etcd nor on the PATH"),
-    N_("install it beside etcd (package etcd-client, or the same release's archive), then run `{recover}`"),
+    then_recover(N_("install it beside etcd (package etcd-client, or the same release's archive)")),
     check="image",
     headline=True,
 )
@@ -55,7 +56,7 @@ OTHER_ETCD = FindingType(
     "other-etcd",
     Severity.ERROR,
     N_("{node}: {path} is another version of etcd than the cluster's"),
-    N_("replace or remove it, then run `{recover}`"),
+    then_recover(N_("replace or remove it")),
     check="image",
     degrades=False,
 )
@@ -78,11 +79,11 @@ def incomplete_installation_findings(survey: Survey, node: NodeFacts) -> Iterato
 
 _WRONG_PEER_NAMES = WRONG_NAMES.with_wording(
     N_("{node}: the other members would reject {path}, which is valid for {names} but not for {address}"),
-    N_("have the cluster's CA issue {node}'s certificates for {address}, then run `{recover}`"),
+    then_recover(N_("have the cluster's CA issue {node}'s certificates for {address}")),
     severity=Severity.ERROR,
 )
 
-_REISSUE = N_("give {node} the cluster's CA and certificates that it has issued, then run `{recover}`")
+_REISSUE = then_recover(N_("give {node} the cluster's CA and certificates that it has issued"))
 
 _WRONG_PEER_ISSUER = WRONG_CA.with_wording(N_("{node}: {path} was not issued by the CA in {ca}"), _REISSUE)
 
@@ -108,13 +109,15 @@ def peer_trust_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None 
         yield _OTHER_CA.build_finding(node.name, ca=found.ca, peer=peer.name)
 
 
-def _reissue_advice(survey: Survey, certificate: Certificate) -> str | None:
+def _reissue_advice(survey: Survey, certificate: Certificate) -> NextStep | None:
     """Return how the installer issues the peer certificates that lack their address; None if it is not known."""
     if is_rke(survey):
-        return render_advice(
-            "have RKE issue the certificates for the addresses in cluster.yml (`{rotate}`, Rancher: Rotate Certificates), "
-            "then run `{recover}`",
-            rotate=manual.rke_rotate_certificates(),
+        return then_recover(
+            _(
+                "have RKE issue the certificates for the addresses in cluster.yml (`{rotate}`, Rancher: Rotate "
+                "Certificates)",
+                rotate=manual.rke_rotate_certificates(),
+            )
         )
     if certificate.path not in KUBEADM_FILES:
         return None
@@ -124,7 +127,7 @@ def _reissue_advice(survey: Survey, certificate: Certificate) -> str | None:
         if (found := peer_certificate(node)) is not None and has_misnamed_peer_certificate(node)
     ]
     lines = [format_text("`{}`", line) for line in format_ssh_lines(survey.fleet, commands)]
-    return render_advice("run {commands}, then `{recover}`", commands=join_text(_(" and "), lines))
+    return then_recover(_("run {commands}", commands=join_text(_(" and "), lines)))
 
 
 def other_ca_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
@@ -140,7 +143,7 @@ PROGRAMS_NEEDED = FindingType(
     "programs-needed",
     Severity.ERROR,
     N_("{node} lacks programs that the recovery runs there: {programs}"),
-    N_("install {programs} there, then run `{recover}`"),
+    then_recover(N_("install {programs} there")),
     headline=True,
 )
 
@@ -148,7 +151,7 @@ _SURVIVOR_LACKS_IMAGE = FindingType(
     "survivor-image",
     Severity.ERROR,
     N_("{node} lacks the image {image}, in which its data has to be tested"),
-    N_("{pull}, then run `{recover}`"),
+    then_recover("{pull}", is_routine=True),
     headline=True,
 )
 

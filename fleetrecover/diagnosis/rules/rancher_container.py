@@ -63,7 +63,7 @@ def damaged_rancher_finding(survey: Survey) -> Finding | None:
     for node in survey.nodes:
         own = own_container(survey, node)
         if own is not None and is_rancher(own.spec) and node.damage and node.status is None:
-            return replace(damage_finding(survey, node), advice=rancher_advice(survey, node, own), headline=True)
+            return replace(damage_finding(survey, node), headline=True).with_advice(rancher_advice(survey, node, own))
     return None
 
 

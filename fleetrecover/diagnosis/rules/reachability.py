@@ -10,6 +10,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from fleetrecover.cluster.declared_dead import (
     dead_argument_for,
@@ -37,14 +38,14 @@ from fleetrecover.diagnosis.advice import (
 from fleetrecover.diagnosis.data_advice import restore_latest_backup_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.new_addresses import new_address_advice
-from fleetrecover.diagnosis.result import NOT_CHECKED
-from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import InputError, MissingProgram, Refused, SudoFailed, strip_host_prefix
+from fleetrecover.diagnosis.result import NOT_CHECKED, SNAPSHOT_INSTEAD
+from fleetrecover.diagnosis.suggestions import Rerun, then_recover
+from fleetrecover.errors import HostKeyProblem, InputError, LoginFailed, Refused, strip_host_prefix
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.etcd.symptoms import is_database_lock_warning
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import N_, NN_, _, format_text, join_text, ngettext
-from fleetrecover.language.message import join_clauses
+from fleetrecover.next_steps import Advice, NextStep, as_advice, then_again
 from fleetrecover.runtime import runtime_of
 from fleetrecover.util.text import join_host_messages
 
@@ -52,6 +53,7 @@ _NOT_ABOUT_LOGIN = ("not-ready", "unknown")
 """Kinds of problems of a host that has answered, and has not refused our login."""
 _MAY_BE_A_STRANGER = (*_NOT_ABOUT_LOGIN, "host-key", "login")
 """Kinds of problems that do not show that the machine which has answered is the host."""
+_SEE_SURVEY = _("`fleetrecover survey` shows what was tried")
 
 UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
 """A voter may still be running where we cannot see it. Its text is assembled from the causes."""
@@ -84,10 +86,12 @@ def unaccounted_voters_finding(
         else:
             hosts.append(host)
     message = summary or _describe_unaccounted_voters(labels, hosts)
+    causes = join_host_messages({node.name: describe_why_inaccessible(survey, node) for node in hosts})
+    # Nothing is known of the cluster, so the reason is all that there is to say.
+    is_locked_out = all(map(_responds_but_denies_login, survey.nodes)) and not without_host
     if hosts:
-        causes = {node.name: describe_why_inaccessible(survey, node) for node in hosts}
-        message += format_text(" ({})", join_host_messages(causes))
-    advice = _unaccounted_voters_advice(survey, labels, hosts, by_label, Again(command, dead))
+        message = causes if is_locked_out else message + format_text(" ({})", causes)
+    advice = _silent_or_lost_voters_advice(survey, labels, hosts, by_label, Again(command, dead))
     if without_host:
         # `--dead` gives up a member's writes, so every place where its disk may be is named first.
         unread = [
@@ -97,8 +101,11 @@ def unaccounted_voters_finding(
         advice = _prepend_unmatched_hosts_advice(survey, known, without_host, advice)
         if not unread:
             advice = _prepend_dead_hosts_advice(survey, dead, without_host, advice)
-    finding = UNACCOUNTED.build_finding(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
-    return replace(finding, hosts=tuple(node.name for node in hosts))
+    cures = regain_access_advice(survey, [node for node in hosts if ssh_responds(node)])
+    finding = UNACCOUNTED.build_finding(
+        labels[0] if len(labels) == 1 else None, problem=message, advice=as_advice(cures, advice)
+    )
+    return replace(finding, hosts=tuple(node.name for node in hosts), headline=is_locked_out)
 
 
 def _index_by_label(survey: Survey, members: Sequence[ClusterMember]) -> dict[str, ClusterMember | NodeFacts]:
@@ -175,9 +182,22 @@ def _prepend_dead_hosts_advice(survey: Survey, dead: frozenset[str], lost: Seque
 
 def host_may_hold_member_advice(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
     """Return the advice for an unreadable host that may hold a member without a host, since disks get swapped."""
-    back = _restore_access_advice(survey, node) if ssh_responds(node) else _("bring {node} back", node=node.name)
+    back = _restore_access_step(survey, node).sentence if ssh_responds(node) else _("bring {node} back", node=node.name)
     return _("{advice}: it may have the data of {lost}", advice=back, lost=join_text(_(" or "), lost))
 
+
+def is_about_silent_host(survey: Survey, finding: Finding) -> bool:
+    return any(node.name == finding.node and not ssh_responds(node) for node in survey.nodes)
+
+
+def _explains_missing_member(survey: Survey, missing: Finding, other: Finding) -> bool:
+    """Any other fault of its host says why a member is missing. A host that a recovery has left out is expected to be off."""
+    if missing.code == HOST_NOT_MEMBER.code and is_about_silent_host(survey, missing):
+        return False
+    return other.node == missing.node and other.is_fault and not other.declared.lacks_member
+
+
+_missing_member = partial(FindingType, needs_repair=True, lacks_member=True, symptom_of=_explains_missing_member)
 
 REPAIR_ADVICE = N_("`{recover}` repairs it, with no reset")
 
@@ -197,17 +217,13 @@ MEMBER_UNSTARTED = FindingType(
     needs_repair=True,
 )
 
-MEMBER_UNHEALTHY = FindingType(
-    "member-unhealthy", Severity.WARNING, N_("{member} is not healthy"), REPAIR_ADVICE, needs_repair=True
-)
+MEMBER_UNHEALTHY = _missing_member("member-unhealthy", Severity.WARNING, N_("{member} is not healthy"), REPAIR_ADVICE)
 
 MEMBER_WITHOUT_HOST = MEMBER_GONE.with_wording(MEMBER_GONE.message, waits=True)
 
 MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.with_wording(N_("{member} cannot be managed: {cause}"), waits=True)
 
-MEMBER_NOT_CHECKED = FindingType(
-    NOT_CHECKED, Severity.WARNING, N_("{member} was not checked: {cause}"), needs_repair=True, waits=True
-)
+MEMBER_NOT_CHECKED = _missing_member(NOT_CHECKED, Severity.WARNING, N_("{member} was not checked: {cause}"), waits=True)
 """Its host responds, but does not let us survey it. That says nothing about the member."""
 
 UNSTARTED_AND_UNREACHABLE = MEMBER_UNSTARTED.with_wording(
@@ -242,17 +258,16 @@ def unreachable_member_finding(survey: Survey, member: ClusterMember, dead: froz
     node = survey.node(member.host)
     if node.is_accessible or node.is_healthy:
         return None
+    way_back = as_advice(_("bring {node} back{gone}", node=node.name, gone=gone))
     if ssh_responds(node):
-        advice = _append_replaced_host_advice(survey, [node], _restore_access_advice(survey, node))
-    else:
-        advice = _("bring {node} back{gone}", node=node.name, gone=gone)
+        way_back = regain_access_advice(survey, [node])
     if not member.name:
         return UNSTARTED_AND_UNREACHABLE.build_finding(
-            node.name, member=member.label, cause=describe_why_inaccessible(survey, node), advice=advice
+            node.name, member=member.label, cause=describe_why_inaccessible(survey, node), advice=way_back
         )
     kind = MEMBER_NOT_CHECKED if _responds_but_denies_login(node) else MEMBER_UNREACHABLE
     return kind.build_finding(
-        node.name, member=member.label_with_noun, cause=describe_why_inaccessible(survey, node), advice=advice
+        node.name, member=member.label_with_noun, cause=describe_why_inaccessible(survey, node), advice=way_back
     )
 
 
@@ -286,13 +301,12 @@ def disconnected_voter_advice(survey: Survey, listed: Sequence[Member]) -> str:
     )
 
 
-HOST_NOT_MEMBER = FindingType(
-    "host-not-member", Severity.WARNING, N_("{node} is not a member of the cluster"), REPAIR_ADVICE, needs_repair=True
+HOST_NOT_MEMBER = _missing_member(
+    "host-not-member", Severity.WARNING, N_("{node} is not a member of the cluster"), REPAIR_ADVICE
 )
 
 NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.with_wording(
     N_("{node} is not a member of the cluster, and is unreachable: {cause}"),
-    N_("{fix}, then `{recover}` adds it"),
     waits=True,
 )
 
@@ -300,14 +314,24 @@ NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.with_wording(
 def unreachable_host_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return the finding for an unreachable host that is not a member of the available cluster."""
     fix = (
-        _restore_access_advice(survey, node)
+        _restore_access_step(survey, node).sentence
         if ssh_responds(node)
         else _("start {node} (keep its disk if you can)", node=node.name)
     )
-    return NON_MEMBER_UNREACHABLE.build_finding(node.name, cause=describe_why_inaccessible(survey, node), fix=fix)
+    return NON_MEMBER_UNREACHABLE.build_finding(
+        node.name, cause=describe_why_inaccessible(survey, node), advice=then_recover(fix)
+    )
 
 
-NO_SURVIVOR = FindingType("no-survivor", Severity.ERROR, "{problem}")
+def _replaces_lack_of_survivor(survey: Survey, lack: Finding, other: Finding) -> bool:
+    """The snapshot is the whole answer if no host has any data that could be newer."""
+    has_data = any(node.has_member_data for node in survey.nodes)
+    return other.code == SNAPSHOT_INSTEAD and bool(other.next_steps) and not has_data
+
+
+NO_SURVIVOR = FindingType(
+    "no-survivor", Severity.ERROR, "{problem}", lacks_survivor=True, symptom_of=_replaces_lack_of_survivor
+)
 
 SURVIVOR_UNREACHABLE = NO_SURVIVOR.with_wording(
     N_("the WAL of --survivor {node} cannot be read: {cause}"), N_("{fix}; or {otherwise}")
@@ -317,7 +341,7 @@ SURVIVOR_UNREACHABLE = NO_SURVIVOR.with_wording(
 def unreachable_survivor_finding(survey: Survey, node: NodeFacts, otherwise: str) -> Finding:
     """Return the finding for a `--survivor` that cannot be reached. `otherwise` is the alternative to bringing it back."""
     fix = (
-        _restore_access_advice(survey, node)
+        _restore_access_step(survey, node).sentence
         if ssh_responds(node)
         else _("bring {node} back, then run the same command again", node=node.name)
     )
@@ -411,39 +435,31 @@ def _silent_voters_advice(survey: Survey, names: str, again: Again, words: Seque
     )
 
 
-def _unaccounted_voters_advice(
+def _silent_or_lost_voters_advice(
     survey: Survey,
     labels: Sequence[str],
     hosts: Sequence[NodeFacts],
     by_label: dict[str, ClusterMember | NodeFacts],
     again: Again,
 ) -> str:
+    """Return the advice for those of the voters that no host answers for, or ""."""
     alive = [node for node in hosts if ssh_responds(node)]
     silent = [node for node in hosts if not ssh_responds(node)]
-    remedies = list(dict.fromkeys(_restore_access_advice(survey, node) for node in alive))
-    if remedies:
-        remedies[-1] = _append_replaced_host_advice(survey, alive, remedies[-1])
     if silent and not any(ssh_responds(node) for node in survey.nodes):
-        hints = dict.fromkeys(node.problem.hint for node in silent if node.problem and node.problem.hint)
-        remedies.append(
-            _(
-                "no host responds, so check this machine first (network, gateway, DNS, firewall): {hints}",
-                hints=join_text("; ", hints) or _("`fleetrecover survey` shows what was tried"),
-            )
+        hints = dict.fromkeys(
+            _find_access_hint(survey, node)[1] for node in silent if node.problem and node.problem.hint
         )
-        return join_clauses(remedies)
-    words = [
-        _dead_argument_for_label(survey, label, by_label.get(label))
-        for label in labels
-        if _has_no_responding_host(label, by_label.get(label), alive)
-    ]
-    if words:
-        names = join_text(
-            ", ", (label for label in labels if _has_no_responding_host(label, by_label.get(label), alive))
+        return _(
+            "no host responds, so check this machine first (network, gateway, DNS, firewall): {hints}",
+            hints=join_text("; ", hints) or _SEE_SURVEY,
         )
-        advice = _silent_voters_advice(survey, names, again, words, has_hosts=bool(hosts))
-        remedies.append(_prepend_moved_hosts_advice(survey, names, advice) if silent else advice)
-    return join_clauses(remedies)
+    lost = [label for label in labels if _has_no_responding_host(label, by_label.get(label), alive)]
+    if not lost:
+        return ""
+    words = [_dead_argument_for_label(survey, label, by_label.get(label)) for label in lost]
+    names = join_text(", ", lost)
+    advice = _silent_voters_advice(survey, names, again, words, has_hosts=bool(hosts))
+    return _prepend_moved_hosts_advice(survey, names, advice) if silent else advice
 
 
 def _prepend_moved_hosts_advice(survey: Survey, silent: str, advice: str) -> str:
@@ -472,34 +488,46 @@ def _dead_argument_for_label(survey: Survey, label: str, found: ClusterMember | 
     return label
 
 
-def _restore_access_advice(survey: Survey, node: NodeFacts) -> str:
-    """Return the advice for a host that responds. Hosts with the same remedy get the same text, so it is printed once."""
+def regain_access_advice(survey: Survey, nodes: Sequence[NodeFacts]) -> Advice:
+    """Return the cures for hosts that respond, but could not be read."""
+    cures = dict.fromkeys(_restore_access_step(survey, node) for node in nodes)
+    return as_advice(*cures) + as_advice(_replaced_host_advice(survey, nodes)).postponed()
+
+
+def _restore_access_step(survey: Survey, node: NodeFacts) -> NextStep:
+    """Return the cure for a host that responds. Hosts with the same cure get the same step."""
     if node.reachable:
-        return runtime_down_advice(survey, node)
-    problem = node.problem or Problem("login", "")
-    remedy = problem.kind, problem.hint
-    alike = [each.name for each in survey.nodes if each.problem and (each.problem.kind, each.problem.hint) == remedy]
-    hosts, hint = ", ".join(alike) or node.name, problem.hint or _("see `fleetrecover survey`")
-    if problem.kind in (MissingProgram.kind, SudoFailed.kind, *_NOT_ABOUT_LOGIN):
-        return format_text("{}: {}", hosts, hint)
-    return ngettext(
-        "{node} is powered on, but the login failed: {hint}",
-        "{node} are powered on, but the login failed: {hint}",
-        len(alike) or 1,
-        node=hosts,
-        hint=hint,
-    )
+        return replace(then_again(runtime_down_advice(survey, node)), hosts=(node.name,))
+    hosts, hint = _find_access_hint(survey, node)
+    cure = format_text("{}: {}", ", ".join(hosts), hint)
+    if node.problem is not None and node.problem.kind == LoginFailed.kind:
+        cure = _("fix the login to {hosts}: {hint}", hosts=", ".join(hosts), hint=hint)
+    return replace(then_again(cure), hosts=hosts)
 
 
-def _append_replaced_host_advice(survey: Survey, nodes: Sequence[NodeFacts], advice: str) -> str:
-    """Add the way on for hosts that may be gone, and cannot be declared dead because their addresses answer."""
+def _find_access_hint(survey: Survey, node: NodeFacts) -> tuple[tuple[str, ...], str]:
+    """Return the hosts that have failed as this one has, and the hint of the first, which stands for them all."""
+
+    def is_alike(other: NodeFacts) -> bool:
+        if node.problem is None or other.problem is None or other.problem.kind != node.problem.kind:
+            return other is node
+        # Each host's key needs a command of its own.
+        has_same_reason = describe_why_inaccessible(survey, other) == describe_why_inaccessible(survey, node)
+        return other.problem.hint == node.problem.hint or (has_same_reason and node.problem.kind != HostKeyProblem.kind)
+
+    alike = list(filter(is_alike, survey.nodes))
+    hint = next((each.problem.hint for each in alike if each.problem and each.problem.hint), None)
+    return tuple(each.name for each in alike), hint or _SEE_SURVEY
+
+
+def _replaced_host_advice(survey: Survey, nodes: Sequence[NodeFacts]) -> str:
+    """Return the way on for members that may be gone, and cannot be declared dead because their addresses answer; or ""."""
     hosts = [node.name for node in nodes if _may_be_another_machine(survey, node)]
     if not hosts or not any(node.reachable for node in survey.nodes):
-        return advice
+        return ""
     return _(
-        "{advice}. If a firewall or another machine answers there, remove {hosts} from the inventory, then run "
+        "If a firewall or another machine answers there, remove {hosts} from the inventory, then run "
         "`fleetrecover diagnose`",
-        advice=advice,
         hosts=", ".join(hosts),
     )
 
@@ -683,11 +711,11 @@ def _responding_dead_host_advice(survey: Survey, node: NodeFacts) -> str:
     if node.problem is not None and node.problem.kind in _NOT_ABOUT_LOGIN:
         reason = node.problem.hint or _("see `fleetrecover survey`")
         fix = _("make {node} reachable ({reason}), or power it off", node=node.name, reason=reason)
-        return _append_replaced_host_advice(survey, [node], fix)
+        return join_text(". ", filter(None, [fix, _replaced_host_advice(survey, [node])]))
     if not node.reachable:
         why = node.problem.hint if node.problem is not None and node.problem.hint else _("check the SSH user and key")
         fix = _("fix the login to {node} ({reason}), or power it off", node=node.name, reason=why)
-        return _append_replaced_host_advice(survey, [node], fix)
+        return join_text(". ", filter(None, [fix, _replaced_host_advice(survey, [node])]))
     if node.cli_version is None:
         return _(
             "{advice}; or power {node} off to exclude it", advice=runtime_down_advice(survey, node), node=node.name
@@ -703,7 +731,7 @@ ADDRESS_GONE = FindingType(
     "address-gone",
     Severity.ERROR,
     N_("{node}: etcd is set to listen on {addresses}, which the host no longer has"),
-    N_("give the host its address back, or put the new one in etcd's URLs and certificates; then run `{recover}`"),
+    then_recover(N_("give the host its address back, or put the new one in etcd's URLs and certificates")),
     check="ports",
     headline=True,
 )

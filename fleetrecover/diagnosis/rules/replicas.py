@@ -332,8 +332,8 @@ def unreadable_data_finding(survey: Survey, options: RecoverOptions, survivor: s
     absent = next(absent_disk_findings(survey), newer)
     if absent is not None and survivor is not None:
         without = N_("{advice}. To recover without that data: `{recover}`")
-        return replace(
-            absent, advice=render_advice(without, advice=absent.advice, recover=recover_command_with_survivor(survivor))
+        return absent.with_advice(
+            render_advice(without, advice=absent.advice, recover=recover_command_with_survivor(survivor))
         )
     return absent or WAL_UNREAD.build_finding(
         found[0].name,
@@ -374,6 +374,8 @@ NO_DATABASE = FindingType(
     Severity.WARNING,
     _NOT_USED,
     N_("keep its disk: its WAL may hold writes that no other member has"),
+    always_shown=True,
+    is_caution=True,
 )
 
 ROLLED_BACK = FindingType(
@@ -420,6 +422,7 @@ POSSIBLE_LOSS = FindingType(
     Severity.WARNING,
     "{problem}",
     N_("if a missing member's disk still exists, bring it back before you recover; otherwise continue"),
+    is_data_loss=True,
 )
 
 

@@ -86,6 +86,7 @@ CRON_DISABLED = FindingType(
     Severity.INFO,
     N_("{node}: a line of {file} was commented out for the recovery: {line}"),
     N_("`{command}` enables it again"),
+    always_shown=True,
 )
 
 

@@ -22,7 +22,7 @@ from fleetrecover.cluster.symptoms import (
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.callers import REJECTED_STRANGER, outside_callers_finding
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun
+from fleetrecover.diagnosis.suggestions import OnHost, Rerun, then_recover
 from fleetrecover.etcd.symptoms import WINDOW, Rejection
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
@@ -37,6 +37,7 @@ SLOW_DISK = FindingType(
     N_("etcd needs flushes under 10 ms. Move its data to a faster disk, or stop what else uses this one"),
     check="disks",
     waits=True,
+    can_wait=True,
     headline=True,
 )
 
@@ -174,7 +175,7 @@ WRONG_OWNER = FindingType(
     "wrong-owner",
     Severity.ERROR,
     N_("{node}: etcd runs as {user}, but another user owns {paths} or files there"),
-    N_("run `{chown}`, then `{recover}`"),
+    then_recover(N_("run `{chown}`"), is_routine=True),
     waits=True,
     headline=True,
 )

@@ -16,7 +16,9 @@ from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.runtime import manual, runtime_name_of
 
-HOST_LACKS_PROGRAM = FindingType(MissingProgram.kind, Severity.ERROR, "{problem}", check="programs", degrades=False)
+HOST_LACKS_PROGRAM = FindingType(
+    MissingProgram.kind, Severity.ERROR, "{problem}", check="programs", degrades=False, lacks_access=True
+)
 """The survey itself needs the program, so nothing is known of the host. The text comes from the error."""
 
 _PROGRAM_REQUIRED = HOST_LACKS_PROGRAM.with_wording(

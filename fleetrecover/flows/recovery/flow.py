@@ -15,13 +15,9 @@ from fleetrecover.cluster.histories import highest_revision
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.endings.conclusion import (
-    LEFT_OUT,
-    Diagnosed,
-    standalone_next_advice,
-)
+from fleetrecover.endings.conclusion import LEFT_OUT, Diagnosed
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.endings.run_advice import FinalState, failed_checks_detail_and_advice
-from fleetrecover.endings.triage import join_obstacles_advice
 from fleetrecover.errors import (
     CheckFailed,
     Degraded,
@@ -51,7 +47,7 @@ from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observati
 from fleetrecover.inventory.comments import describe_commented_hosts
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, code_to_message, join_text
-from fleetrecover.language.message import join_paragraphs
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.data_loss import assess_recovery_loss, refuse_grown_loss
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.fingerprint import (
@@ -81,7 +77,7 @@ def recover(env: RecoverEnvironment, options: RecoverOptions, *, agreed: SavedPl
         )
     env.cache.hooks.while_waiting = partial(_read_ahead, env)
     report = run_flow(_Recover(env, options, agreed), env)
-    return replace(report, commented_hosts=describe_commented_hosts(env.fleet))
+    return replace(report, next_steps=report.next_steps + as_advice(describe_commented_hosts(env.fleet)).postponed())
 
 
 def _read_ahead(env: RecoverEnvironment, survey: Survey) -> None:
@@ -195,7 +191,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
         report = run.execute(seen.survey, diagnosis, plan)
         if plan.remedy is not Remedy.RESET and (plan.given_up or plan.resumed) and report.outcome == "recovered":
             ways = read_backups_for_undelete_advice(seen.survey, self.env.transport, plan.run)
-            report = replace(report, next=join_paragraphs([*ways, report.next]), after_undelete=report.next)
+            report = replace(report, next_steps=as_advice(*ways, report.next_steps), after_undelete=report.next_steps)
             if ways:  # the backups have the only copy of those keys
                 report = replace(report, cleaning="")
         return replace(report, losses=seen.losses or run.losses, loss_window=diagnosis.loss_window(seen.survey))
@@ -308,7 +304,7 @@ def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: 
         away = [finding.message for finding in conclusion.diagnosis.findings if finding.code == LEFT_OUT]
         error = Degraded(
             join_text("; ", [conclusion.diagnosis.why, *away, _("nothing was done")]),
-            hint=join_obstacles_advice(survey) or standalone_next_advice(conclusion),
+            hint=decide_next_steps(survey, conclusion.diagnosis),
         )
         error.diagnosed = Diagnosed(survey, conclusion.diagnosis)
         raise error
@@ -357,7 +353,7 @@ def raise_unless_recovered(report: RecoveryReport) -> RecoveryReport:
             data=_describe_recovered_data(report.survivor),
             rest=join_host_messages(rest),
         )
-        error = StoppedPartWay(message, hint=report.next or report.again)
+        error = StoppedPartWay(message, hint=report.next_steps or report.again)
     elif details:
         error = CheckFailed(
             _("all steps completed, but the final check failed: {failed_checks}", failed_checks=details), hint=hint

@@ -162,7 +162,7 @@ def attach_next_command_to_refusal(survey: Survey, options: RecoverOptions, diag
     try:
         yield
     except (Degraded, Refused, Undetermined) as refusal:
-        refusal.hint = refusal.hint and with_restore_options(refusal.hint, options)
+        refusal.next_steps = with_restore_options(refusal.next_steps, options)
         if isinstance(refusal.diagnosed, Diagnosed):
             refusal.diagnosed = Diagnosed(survey, repeat_options_in_restores(refusal.diagnosed.diagnosis, options))
         silent = [node for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead]

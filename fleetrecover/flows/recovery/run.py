@@ -34,6 +34,7 @@ from fleetrecover.endings.conclusion import (
     diagnose_and_verify,
     explain_excluded_hosts,
 )
+from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.endings.run_advice import (
     CLEAN_FINISHED,
     drop_in_advice,
@@ -41,7 +42,6 @@ from fleetrecover.endings.run_advice import (
     installer_follow_up_advice,
     missing_hosts_advice,
 )
-from fleetrecover.endings.triage import end_with_diagnosis
 from fleetrecover.errors import (
     FleetRecoverError,
     Refused,
@@ -65,7 +65,7 @@ from fleetrecover.flows.salvage import assemble_database_and_wal
 from fleetrecover.flows.session import RunHandle
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
-from fleetrecover.language.message import join_paragraphs, join_steps, mark_as_fact
+from fleetrecover.next_steps import Advice, as_advice
 from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, writable_members
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.agreement import (
@@ -166,7 +166,7 @@ class RecoveryRun:
         if causes and report.outcome == "recovered":
             report = _with_remaining_outage_causes(report, causes)
         if self.warning:
-            report = replace(report, next=join_paragraphs([self.warning, report.next]))
+            report = replace(report, next_steps=as_advice(self.warning, report.next_steps))
         return report
 
     def _apply_and_verify(self, attempt: Attempt, begun: float) -> RecoveryReport:
@@ -494,7 +494,7 @@ class RecoveryRun:
         )
         remaining = self.describe_remaining_work(survey, latest_survey, plan, conclusion)
         if self._lacks_hosts(plan, conclusion):  # otherwise that advice is among the conclusion's
-            remaining = join_paragraphs([kubernetes.advice, remaining])
+            remaining = as_advice(kubernetes.advice, remaining)
         else:
             delays += kubernetes.spared_kubelets.values()
         # `clean` refuses until every host is a member.
@@ -521,7 +521,7 @@ class RecoveryRun:
                 if member.host is None
             ),
             exit_code=_exit_code_from_conclusion(conclusion) if outcome == "recovered" else 0,
-            next=join_paragraphs([remaining, kept, schedules, *delays]),
+            next_steps=remaining + as_advice(kept, schedules, *delays).postponed(),
             guard=self._left_out.guard,
             has_backups=any(each.original or each.elsewhere for node in latest_survey.nodes for each in node.run_dirs),
             cleaning=CLEAN_FINISHED if can_clean else "",
@@ -532,8 +532,10 @@ class RecoveryRun:
             unreachable=(*lost, *(name for name in plan.postponed_hosts if not survey.node(name).is_accessible)),
         )
 
-    def describe_remaining_work(self, survey: Survey, latest_survey: Survey, plan: Plan, conclusion: Conclusion) -> str:
-        """Return what is left for the operator to do, or "". `survey` is the plan's, and `latest_survey` the last one."""
+    def describe_remaining_work(
+        self, survey: Survey, latest_survey: Survey, plan: Plan, conclusion: Conclusion
+    ) -> Advice:
+        """Return what is left for the operator to do. `survey` is the plan's, and `latest_survey` the last one."""
         if self._lacks_hosts(plan, conclusion):
             rest = missing_hosts_advice(
                 survey,
@@ -544,12 +546,12 @@ class RecoveryRun:
                 failed=self._left_out.errors,
                 lossless_hosts=self._list_lossless_hosts(),
             )
-            return join_paragraphs([*map(describe_continuation_run, self._left_out.later_runs), rest])
+            return Advice(facts=tuple(map(describe_continuation_run, self._left_out.later_runs))) + rest
         if conclusion.verdict is Verdict.HEALTHY:
             return installer_follow_up_advice(survey, latest_survey)
-        state = mark_as_fact(_("{sentence}.", sentence=conclusion.diagnosis.why))
-        steps = end_with_diagnosis(latest_survey, conclusion.diagnosis).steps
-        return join_paragraphs([state, join_steps(steps), drop_in_advice(latest_survey)])
+        state = Advice(facts=(_("{sentence}.", sentence=conclusion.diagnosis.why),))
+        drop_in = as_advice(drop_in_advice(latest_survey)).postponed()
+        return state + decide_next_steps(latest_survey, conclusion.diagnosis) + drop_in
 
     def _lacks_hosts(self, plan: Plan, conclusion: Conclusion) -> bool:
         return bool(conclusion.missing or plan.hosts_unable_to_join or self.second_cluster or self._left_out.errors)
@@ -606,13 +608,13 @@ class RecoveryRun:
 
 def _with_remaining_outage_causes(report: RecoveryReport, causes: Sequence[Finding]) -> RecoveryReport:
     """Return the report of a cluster that is available for now, but still has the causes of its outage."""
-    remaining = map(finding_as_advice, causes)
-    rest = report.next if report.missing else ""
+    remaining = as_advice(*map(finding_as_advice, causes)).postponed()
+    # Without missing hosts, the run's own advice is about the same causes.
+    advice = report.next_steps + remaining if report.missing else remaining
     return replace(
         report,
         exit_code=report.exit_code or Verdict.DEGRADED.exit_code,
-        next=join_paragraphs([*remaining, rest]),
-        cause_remains=True,
+        next_steps=advice,
     )
 
 

@@ -26,7 +26,7 @@ from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, diagnose_after_stop, survey_and_plan
 from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, run_flow
 from fleetrecover.language import _, format_text
-from fleetrecover.language.message import map_fields
+from fleetrecover.next_steps import Advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.documents import diagnosis_document, plan_document
@@ -127,9 +127,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
                     task=self.task,
                     host=_(" on {host}", host=self.host) if self.host else "",
                 ),
-                hint=_("first run {first}", first=first)
-                if first
-                else _("the plan has no such step left: see `fab plan`"),
+                hint=_("first {first}", first=first) if first else _("the plan has no such step left: see `fab plan`"),
             )
         return Observation(survey, plan.run, (diagnosis, plan))
 
@@ -202,7 +200,7 @@ def _format_fab_options(dead: Sequence[str], survivor: str | None) -> str:
     return "".join(f" --{name} {quote(value)}" for name, value in given.items() if value)
 
 
-def rewrite_advice_for_fab(advice: str, task: str, survivor: str | None) -> str:
+def rewrite_advice_for_fab(advice: Advice, task: str, survivor: str | None) -> Advice:
     """Return the advice with the task that was typed in place of each `recover` that only adds `--dead`."""
 
     def rewrite_command(value: object) -> object:
@@ -212,7 +210,7 @@ def rewrite_advice_for_fab(advice: str, task: str, survivor: str | None) -> str:
             return value
         return f"fab {task}{_format_fab_options(value.dead, survivor)}"
 
-    return map_fields(advice, rewrite_command)
+    return advice.map_fields(rewrite_command)
 
 
 def build_task_failure_error(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError:
@@ -280,7 +278,7 @@ def describe_command_for_step(step: s.Step, options: str = "") -> str:
 
 
 def _describe_typed_step(typed: str, step: s.Step) -> str:
-    return _("{commands} ({step}, on {node})", commands=typed, step=step.words, node=step.node)
+    return _("{step}, on {node}: {commands}", commands=typed, step=step.words, node=step.node)
 
 
 def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options: str = "") -> str:
@@ -292,8 +290,8 @@ def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options:
         has_joined = any(isinstance(step, s.Join) for step in finished_steps)
         if following.tasks == ("start",) and has_joined and not any(isinstance(step, s.Promote) for step in left):
             command = _describe_typed_step(f"`fab promote{options}`", following)  # it ends the runbook's loop
-        return _("next: {command}", command=command)
-    return _("every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run")
+        return command
+    return _("every step is done. Verify the cluster and finish the run: `fleetrecover recover`")
 
 
 def was_plan_confirmed_earlier(plan: Plan) -> bool:

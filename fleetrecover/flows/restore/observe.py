@@ -179,7 +179,7 @@ class RestorePlanner:
         """Gather everything that the plan needs except the restore tools. Raises Refused, Undetermined."""
         # The data in place is partly old and partly new, and only that undo knows which is where.
         if (undo := interrupted_undo_finding(survey)) is not None:
-            raise Refused.with_nothing_changed(undo.message, hint=undo.advice)
+            raise Refused.with_nothing_changed(undo.message, hint=undo.next_steps)
         under_way = find_open_run(survey, with_idle_restores=True)
         open_restore = under_way if under_way is not None and under_way.kind == RESTORE else None
         states = self.read_restore_states(survey, open_restore.run) if open_restore else {}

@@ -59,8 +59,8 @@ from fleetrecover.flows.run_phases import await_unhealthy_members, block_units_f
 from fleetrecover.flows.session import RunHandle, generate_run_id
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
-from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Transport
+from fleetrecover.next_steps import NO_ADVICE, Advice, as_advice
 from fleetrecover.planning.failed_hosts import (
     Failures,
     Guard,
@@ -100,11 +100,16 @@ class RestoreReport:
     failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)
     losses: Losses | None = None
     kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
-    next: str = ""  # what is left to do
+    next_steps: Advice = NO_ADVICE  # what is left to do
     _: KW_ONLY
     guard: str = ""  # why it did not continue without the hosts in `failures`
-    lacks_members: bool = False  # `next` says how to bring them back
+    lacks_members: bool = False  # `next_steps` says how to bring them back
     cleaning: str = CLEAN_FINISHED  # as in `RecoveryReport`
+
+    @property
+    def next(self) -> str:
+        """The text of `next_steps`."""
+        return self.next_steps.text
 
     @property
     def verification(self) -> Verification:
@@ -131,13 +136,13 @@ def _members_to_bring_back(last_survey: Survey, plan: RestorePlan) -> tuple[str,
 
 def _describe_work_after_restore(
     first_survey: Survey, last_survey: Survey, plan: RestorePlan, failed: Failures, saved_state: Path | None
-) -> str:
-    """Return what is left for the operator to do, or ""."""
+) -> Advice:
+    """Return what is left for the operator to do."""
     missing = _members_to_bring_back(last_survey, plan)
     if not missing:
         outside = plan.second_cluster  # old members that are not in the inventory
-        warning = _("{sentence}.", sentence=second_cluster_warning(outside)) if outside else ""
-        return join_paragraphs([warning, installer_follow_up_advice(first_survey, last_survey, saved_state)])
+        warnings = (_("{sentence}.", sentence=second_cluster_warning(outside)),) if outside else ()
+        return Advice(warnings=warnings) + installer_follow_up_advice(first_survey, last_survey, saved_state)
     return missing_hosts_advice(
         first_survey,
         last_survey,
@@ -233,7 +238,7 @@ class RestoreRun:
         schedules = query_missing_schedules(self.env, latest_survey) if closed else ""
         kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
         kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.handle.kubelets)
-        later_runs = map(describe_continuation_run, self._left_out.later_runs)
+        later_runs = Advice(facts=tuple(map(describe_continuation_run, self._left_out.later_runs)))
         return RestoreReport(
             run=plan.run,
             outcome="restored" if closed else "partial" if verification.ok else "check-failed",
@@ -246,12 +251,12 @@ class RestoreRun:
             failures=dict(self.failures),
             guard=self._left_out.guard,
             kubernetes=kubernetes,
-            next=join_paragraphs([*later_runs, kubernetes.advice, remaining, kept, schedules]),
+            next_steps=as_advice(later_runs, kubernetes.advice, remaining, as_advice(kept, schedules).postponed()),
             lacks_members=bool(_members_to_bring_back(latest_survey, plan)),
             cleaning=CLEAN_FINISHED if closed and not plan.left_out else "",
         )
 
-    def _prepare_remaining_work(self, survey: Survey, latest_survey: Survey, plan: RestorePlan) -> str:
+    def _prepare_remaining_work(self, survey: Survey, latest_survey: Survey, plan: RestorePlan) -> Advice | str:
         """Write the files that RKE needs next, if it needs any, and return what is left for the operator to do."""
         planner = self.planner
         if planner.rke_state is None or planner.file is None:

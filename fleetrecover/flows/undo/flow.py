@@ -52,6 +52,7 @@ from fleetrecover.flows.undo.revision import may_have_served, raise_revision_for
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
@@ -328,7 +329,7 @@ def _advise_restarts_on_error(*, is_needed: bool) -> Iterator[None]:
         yield
     except (StoppedPartWay, CheckFailed) as error:
         if is_needed:
-            error.reminder = restart_clients_advice()
+            error.next_steps += as_advice(restart_clients_advice()).postponed()
         raise
 
 

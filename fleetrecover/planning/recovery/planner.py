@@ -129,7 +129,7 @@ def _blocked_plan_error(survey: Survey, diagnosis: Diagnosis, blocker: Finding) 
         elif diagnosis.remedy is Remedy.START and not node.active_containers and not node.last_error:
             fault = _("etcd is stopped on {node}", node=node.name)
         problem = format_text("{}. {}", fault, problem)
-    return Refused.with_nothing_changed(problem, hint=blocker.advice or None)
+    return Refused.with_nothing_changed(problem, hint=blocker.next_steps)
 
 
 def derive_definition_from_node(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
@@ -214,7 +214,7 @@ def _remedy_stages(
         if not ctx.has_installed_data(ctx.survivor_node) and (
             found := survivor_obstacle_finding(ctx.survey, ctx.survivor_node)
         ):
-            raise Refused.with_nothing_changed(found.message, hint=found.advice or None)
+            raise Refused.with_nothing_changed(found.message, hint=found.next_steps)
         choice = replace(diagnosis.choice, proof=ProofKind.COMPLETE) if ctx.options.is_lossless else diagnosis.choice
         ctx.revision = decide_revision_change(replace(ctx, survey=full_survey or ctx.survey), choice)
         ctx.method = choose_method(ctx, survivor_is_fixed=fixed)

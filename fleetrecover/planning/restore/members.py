@@ -88,7 +88,7 @@ def _require_ready_for_restore(ctx: PlanContext, job: RestoreJob, node: NodeFact
     if state.is_installed or state.is_staged:
         return
     if (found := first_host_obstacle_finding(ctx.survey, node, peer)) is not None:
-        raise Refused.with_nothing_changed(found.message, hint=found.advice or None)
+        raise Refused.with_nothing_changed(found.message, hint=found.next_steps)
     if why := job.inputs.without_tool.get(node.name):
         raise Refused.with_nothing_changed(why)
     definition, __ = member_definition(ctx, job, node)

@@ -108,7 +108,7 @@ def make_restore_plan(
     check_restore_invariants(survey.fleet, plan)
     blocker = blocking_finding(survey, [step for part in plan.stages for step in part.steps])
     if blocker is not None:
-        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice or None)
+        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.next_steps)
     return plan
 
 

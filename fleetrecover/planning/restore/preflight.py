@@ -41,7 +41,7 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
         )
         again = f"snapshot restore {quote(inputs.chosen.name)}"
         found = unaccounted_voters_finding(survey, missing, inputs.members, so, dead=inputs.dead, command=again)
-        raise Undetermined(_("{message}; nothing was changed", message=found.message), hint=found.advice)
+        raise Undetermined(_("{message}; nothing was changed", message=found.message), hint=found.next_steps)
     if inputs.replace_living:
         return
     restore = inputs.replacing_command or Rerun(("snapshot", "restore", inputs.chosen.name, "--replace-living"))

@@ -406,7 +406,7 @@ def _plan_single_undo(
     stages = _build_undo_stages(survey, run, kind, nodes_to_undo, start_order)
     blocker = foreseen_refusal_finding(survey, [step for stage in stages if stage for step in stage.steps])
     if blocker is not None:
-        raise Refused.with_nothing_changed(blocker.message, hint=blocker.advice)
+        raise Refused.with_nothing_changed(blocker.message, hint=blocker.next_steps)
     if kind == RESTORE:
         change = measure_restore_undo(now, kept, states)
     else:

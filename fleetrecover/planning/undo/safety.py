@@ -224,7 +224,7 @@ def refuse_auto_remove_container(survey: Survey, node: NodeFacts, run_dir: RunDi
     )
     blocker = next(auto_remove_findings(survey, replace(node, containers=in_the_way)), None)
     if blocker is not None:
-        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice)
+        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.next_steps)
 
 
 def _joined_after_run(node: NodeFacts, run: str) -> bool:

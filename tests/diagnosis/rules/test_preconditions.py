@@ -17,6 +17,7 @@ from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RunDir, Supervisor, Survey
 from fleetrecover.flows.recovery.observe import refuse_blocked_diagnosis
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import Fence
 from tests.fakes.logs import log
@@ -124,7 +125,7 @@ def test_each_error_forbids_only_the_remedies_that_it_affects(code: str, remedy:
     from fleetrecover.diagnosis.finding import Finding
 
     def finding(severity: Severity) -> Any:
-        return Finding(severity, None, code, "m", "a")
+        return Finding(severity, None, code, "m", as_advice("a"))
 
     assert (find_error_forbidding_remedy(remedy, [finding(Severity.ERROR)]) is not None) is forbids
     assert find_error_forbidding_remedy(remedy, [finding(Severity.INFO)]) is None

@@ -31,9 +31,9 @@ from tests.fakes.surveys import node, status, survey
 FIRST = node(1, log(1, [(2, 20)]))
 CLOSED = replace(unreachable_node(2), problem=Problem("login", "it does not let op in", "see its keys"))
 UNREADABLE = replace(node(2, log(2, [(2, 20)])), log=None)
-LET_IN = "etcd2 is powered on, but the login failed: see its keys"
-OR_REPLACED = ". If a firewall or another machine answers there, remove etcd2 from the inventory, "
-OR_REPLACED += "then run `fleetrecover diagnose`"
+LET_IN = "fix the login to etcd2: see its keys"
+OR_REPLACED = ", then run the same command again. If a firewall or another machine answers there, "
+OR_REPLACED += "remove etcd2 from the inventory, then run `fleetrecover diagnose`"
 NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overwritten or is gone for good: "
 
 
@@ -205,7 +205,7 @@ def test_the_advice_for_an_unreachable_non_member_or_survivor_is_to_bring_it_bac
     def told(found: Finding) -> tuple[str, str, bool]:
         return found.code, found.advice, found.waits
 
-    brings = "then `fleetrecover recover` adds it"
+    brings = "then run `fleetrecover recover`"
     assert told(unreachable_host_finding(there, unreachable_node(3))) == (
         "host-not-member",
         f"start etcd3 (keep its disk if you can), {brings}",
