@@ -28,7 +28,7 @@ def _find_reporting_stage(name: str, plan: Sequence[str]) -> str:
     """Return the stage on whose line a stage is reported."""
     later = _SHARED_LINES.get(name, name)
     if name not in plan:  # an undo's raise is a reseed, which has the later stage
-        return later if _RAISE in plan else name
+        return later if StageName.RAISE in plan else name
     return later if later in plan[plan.index(name) :] else name
 
 

@@ -103,7 +103,7 @@ def test_the_line_of_a_removal_leaves_its_reason_to_the_plan():
 
 
 def test_the_lines_of_an_undos_recovery_are_counted_within_the_raise():
-    undo, progress, lines = ("stop", RAISE, "neighbours"), None, []
+    undo, progress, lines = ("stop", StageName.RAISE, "neighbours"), None, []
     for name in ("stop", "fence", "bump", "seed", "quorum", "neighbours"):
         progress = StageProgress(build_stage(name, "Title", [[step("n1")]]), undo, progress)
         lines += [progress.format_line()] if progress.has_line else []
