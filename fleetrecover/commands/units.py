@@ -73,6 +73,11 @@ def _active_state_expression(unit: str) -> str:
     return f"$(systemctl show -p ActiveState -- {quote(unit)} | sed 's/^ActiveState=//')"
 
 
+def _role_expression(cli: str, name: str) -> str:
+    """Return a quoted shell expression for the role in which a run has created the container."""
+    return f'"$({quote(cli)} inspect --type container -f {quote(_ROLE)} {quote(name)} 2>/dev/null)"'
+
+
 def _build_unit_action(name: str, lines: Sequence[str], *, timeout: float, undo: str, shown: str) -> Action:
     script = "\n".join(["set -eu", "export LC_ALL=C", *lines, ""])
     return Action(Command(name, script, timeout=timeout, shown=shown), undo)
@@ -167,6 +172,8 @@ def stop_unit(
         f"case {_active_state_expression(unit)} in inactive|failed) ;; *) exit {RUNS_ON} ;; esac",
         "n=0",
         f"while said=$({docker} inspect --type container -f '{{{{.Id}}}}' {quote(name)} 2>/dev/null); do",
+        # The unit may have run a joiner's temporary container since an interruption. A later step removes that one.
+        f"  [ {_role_expression(cli, name)} != {Role.JOINING.value} ] || break",
         f"  case $said in {leaving}) ;; *) exit {MADE_ANEW} ;; esac",
         f'  n=$((n + 1)); [ "$n" -le {limits.VANISHES} ] || exit {MADE_ANEW}',
         "  sleep 1",
@@ -203,10 +210,9 @@ def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bo
     """
     docker, target = quote(cli), blocking_drop_in_path(unit)
     there = f"{docker} inspect --type container {quote(name)} >/dev/null 2>&1"
-    role = f'"$({docker} inspect --type container -f {quote(_ROLE)} {quote(name)} 2>/dev/null)"'
     gently = (
         f"    if {there}; then {docker} stop -t 30 {quote(name)} >/dev/null;"
-        f" [ {role} != {Role.TWIN.value} ] || {docker} rm {quote(name)} >/dev/null; fi"
+        f" [ {_role_expression(cli, name)} != {Role.TWIN.value} ] || {docker} rm {quote(name)} >/dev/null; fi"
     )
     startable = "true" if remakes or not name else there
     return _build_unit_action(

@@ -13,6 +13,7 @@ from fleetrecover.lab import systemd
 from fleetrecover.lab.system import wait_until
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import restored, saved
+from tests.e2e.test_units import STARTS
 from tests.e2e.tool import STARTED, query_leader
 from tests.harness.shapes import MAKES, manage, unmanage
 
@@ -144,4 +145,23 @@ def test_ctrl_c_at_the_first_join_of_a_reset_unblocks_only_the_members_that_serv
     assert lab.exec(last, ["test", "-e", blocking_drop_in_path("etcd.service")]).returncode == 0
     assert tool.recover(lab.name).document["outcome"] == "recovered"
     assert_units_supervise(lab, [survivor, first, last])
+    assert_whole(lab, tool, written)
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
+@pytest.mark.parametrize("unit", [MAKES, STARTS], ids=["makes", "starts"])
+def test_a_repair_is_resumed_after_ctrl_c_has_given_a_voters_temporary_container_to_its_unit(fleet, request, unit):
+    """On this version a member joins as a voter, and gets its own container back only in a later stage."""
+    lab, tool = fleet(3, "3.5.16")
+    request.addfinalizer(lambda: unmanage(lab))
+    manage(lab, unit)
+    written, hosts = lab.client().fill("/before/", 50), [host.name for host in lab.hosts]
+    lab.wipe("etcd3")
+    lab.wait_healthy(hosts[:2])
+    assert send_signal_at(tool, signal.SIGINT, "Join", "recover", "--yes", lab.name) == 130
+    assert_units_supervise(lab, hosts)
+    resumed = tool.recover(lab.name)
+    assert resumed.document["outcome"] == "recovered" and "✗" not in resumed.err, resumed.err
+    assert_units_supervise(lab, hosts)
     assert_whole(lab, tool, written)

@@ -108,6 +108,7 @@ systemctl stop -- etcd.service
 case $(systemctl show -p ActiveState -- etcd.service | sed 's/^ActiveState=//') in inactive|failed) ;; *) exit 78 ;; esac
 n=0
 while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
+  [ "$(docker inspect --type container -f '{{index .Config.Labels "fleetrecover.role"}}' etcd 2>/dev/null)" != joining ] || break
   case $said in none) ;; *) exit 79 ;; esac
   n=$((n + 1)); [ "$n" -le 20 ] || exit 79
   sleep 1
@@ -140,6 +141,7 @@ systemctl stop -- etcd.service
 case $(systemctl show -p ActiveState -- etcd.service | sed 's/^ActiveState=//') in inactive|failed) ;; *) exit 78 ;; esac
 n=0
 while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
+  [ "$(docker inspect --type container -f '{{index .Config.Labels "fleetrecover.role"}}' etcd 2>/dev/null)" != joining ] || break
   case $said in none) ;; *) exit 79 ;; esac
   n=$((n + 1)); [ "$n" -le 20 ] || exit 79
   sleep 1
@@ -190,6 +192,7 @@ systemctl stop -- etcd.service
 case $(systemctl show -p ActiveState -- etcd.service | sed 's/^ActiveState=//') in inactive|failed) ;; *) exit 78 ;; esac
 n=0
 while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
+  [ "$(docker inspect --type container -f '{{index .Config.Labels "fleetrecover.role"}}' etcd 2>/dev/null)" != joining ] || break
   case $said in none) ;; *) exit 79 ;; esac
   n=$((n + 1)); [ "$n" -le 20 ] || exit 79
   sleep 1
@@ -216,6 +219,7 @@ systemctl stop -- etcd.service
 case $(systemctl show -p ActiveState -- etcd.service | sed 's/^ActiveState=//') in inactive|failed) ;; *) exit 78 ;; esac
 n=0
 while said=$(docker inspect --type container -f '{{.Id}}' etcd 2>/dev/null); do
+  [ "$(docker inspect --type container -f '{{index .Config.Labels "fleetrecover.role"}}' etcd 2>/dev/null)" != joining ] || break
   case $said in none) ;; *) exit 79 ;; esac
   n=$((n + 1)); [ "$n" -le 20 ] || exit 79
   sleep 1
