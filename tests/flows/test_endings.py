@@ -85,7 +85,7 @@ def in_a_restore(monkeypatch, kind):
     step = object.__new__(kind)
     vars(step).update(node="n1", paths=plan.steps[0].paths)
     plan = replace(plan, stages=(s.build_stage("first", "First", [[step]], ["n1"]), *plan.stages))
-    planner = SimpleNamespace(survey_and_plan=lambda *_: (world.survey(), plan), file=None)
+    planner = SimpleNamespace(survey_and_plan=lambda *_: (world.survey(), plan), file=None, diagnosis=None)
     monkeypatch.setattr(restore, "RestorePlanner", lambda *_: planner)
     monkeypatch.setattr(restore, "stages_document", lambda *_: {})
     return world, lambda world: restore.restore_snapshot(SimpleNamespace(**vars(env(world)), progress=None), None)
