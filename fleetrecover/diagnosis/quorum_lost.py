@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import combinations
 
+from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.histories import group_nodes_by_history
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.interrupted import (
@@ -57,6 +58,7 @@ from fleetrecover.diagnosis.rules.members import (
     leader_without_reads_finding,
     misplaced_member_finding,
 )
+from fleetrecover.diagnosis.rules.prerequisites import missing_tool_findings
 from fleetrecover.diagnosis.rules.reachability import (
     NO_SURVIVOR,
     unaccounted_voters_finding,
@@ -177,9 +179,13 @@ def _block_if_certificates_expired(outage: _Outage) -> Diagnosis | None:
     expired = expired_quorum_finding(survey)
     if expired is None:
         return None
+    if outage.run is None and find_unaccounted_voters(survey, outage.options, outage.members):
+        return None  # a later rule blocks it, and those voters may have valid certificates
     with_data = [node for node in survey.nodes if node.has_member_data]
     if not any(any(certificate_validity_findings(survey, node)) for node in with_data):
         return None  # only hosts without data have them, and those are left out
+    if len(with_data) == 1:  # it will be the survivor
+        outage.findings.extend(missing_tool_findings(survey, with_data[0], survivor=True))
     diagnosis = outage.build_blocked_diagnosis(expired)
     if any(node.running_containers for node in survey.nodes):
         return diagnosis  # a running member may still serve the connections that it has
@@ -237,6 +243,14 @@ def _block_if_voters_unreachable(outage: _Outage, choice: Choice | NoChoice) -> 
     unreachable = find_unaccounted_voters(outage.survey, outage.options, outage.members)
     if not unreachable:
         return None
+    at_hand = [
+        node for node in outage.survey.nodes if node.log is not None or (ssh_responds(node) and not node.is_accessible)
+    ]
+    if isinstance(choice, Choice) and len(at_hand) < quorum(len(voting_members(outage.members))):
+        # `--dead` leads to a rebuild, which this would stop next.
+        outage.findings.extend(
+            filter(None, [survivor_obstacle_finding(outage.survey, outage.survey.node(choice.survivor))])
+        )
     return outage.build_blocked_diagnosis(
         _unreachable_voters_finding(outage.survey, outage.options, outage.members, unreachable), choice
     )

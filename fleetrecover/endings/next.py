@@ -14,11 +14,13 @@ from dataclasses import replace
 
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.members import quorum
+from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idle_unwritable_host
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.merging import label_with_hosts, merge_steps, steps_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.suggestions import RECOVER, suggested_commands
 from fleetrecover.endings.conclusion import non_voter_hosts
@@ -145,10 +147,18 @@ def _list_hosts_that_hold_up(
     obstructed = {each.node for each in obstacles if blocker is not None or each.declared.prevents_start} | first
     with_data = [each.host for each in diagnosis.voters if each.host and survey.node(each.host).log is not None]
     stuck = sorted((name for name in with_data if name in obstructed - unread), key=lambda name: name not in first)
-    lacking = diagnosis.quorum - len({*with_data, *unread} - {*stuck})
+    lacking = (diagnosis.quorum or quorum(len(survey.nodes))) - len({*with_data, *unread} - {*stuck})
     if lacking <= len(stuck):  # a quorum can start on its own data
         return first | unread | set(stuck[: max(lacking, 0)])
-    return first | unread | ({diagnosis.choice.survivor} if diagnosis.choice is not None else set(stuck))
+    # A rebuild needs its survivor, and has to record the fence on every host where etcd could start.
+    unfenceable = {
+        node.name
+        for node in survey.nodes
+        if cannot_write_run_files(node) and not must_skip_idle_unwritable_host(node, "")
+    }
+    survivors = {diagnosis.choice.survivor} if diagnosis.choice is not None else set(stuck)
+    expired = expired_quorum_finding(survey)  # it refuses a rebuild, even from a survivor with valid certificates
+    return first | unfenceable | (unread or survivors) | {name for name in stuck if expired and name == expired.node}
 
 
 def _cure_idle_cluster(survey: Survey, diagnosis: Diagnosis, obstacles: Sequence[Finding]) -> Advice:

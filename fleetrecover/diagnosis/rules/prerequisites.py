@@ -36,9 +36,8 @@ NETWORK_MISSING = FindingType(
     "network-missing",
     Severity.ERROR,
     N_("{node} lacks the network {network}, which etcd's container needs"),
-    N_(
-        "create it with the driver and subnet that it has on the other hosts. For the defaults, run `{create}`, "
-        "then `{recover}`"
+    then_recover(
+        N_("create it with the driver and subnet that it has on the other hosts. For the defaults, run `{create}`")
     ),
     check="image",
 )
