@@ -29,6 +29,7 @@ from fleetrecover.cli.root import build_click_group  # noqa: E402
 from fleetrecover.diagnosis.finding import FindingType  # noqa: E402
 from fleetrecover.language.message import parse_template  # noqa: E402
 from fleetrecover.language.translator import load_chinese_translator  # noqa: E402
+from fleetrecover.next_steps import NextStep  # noqa: E402
 
 PACKAGE = ROOT / "fleetrecover"
 LANGUAGES: dict[str, Callable[[str], str]] = {"": str, ".zh": load_chinese_translator().translate}
@@ -197,6 +198,8 @@ def _texts(given: dict[str, list[ast.expr]], value: ast.expr, depth: int = 0) ->
         return [*_texts(given, value.body, depth), *_texts(given, value.orelse, depth)]
     if isinstance(value, ast.Call) and getattr(value.func, "id", "") in ("_", "ngettext"):
         return [ast.literal_eval(value.args[0])]
+    if isinstance(value, ast.Call) and getattr(value.func, "id", "") in ("then_again", "then_recover"):
+        return _texts(given, value.args[0], depth)
     if isinstance(value, ast.BinOp):
         return _texts(given, value.left, depth)
     return []
@@ -206,14 +209,15 @@ def findings() -> dict[str, Told]:
     """Return the wordings of every declared finding type, by code."""
     found: dict[str, Told] = defaultdict(Told)
     for path in sorted(PACKAGE.rglob("*.py")):
-        if "FindingType" not in (source := path.read_text(encoding="utf-8")) and ".variant(" not in source:
+        if "FindingType" not in (source := path.read_text(encoding="utf-8")) and ".with_wording(" not in source:
             continue
         for value in vars(import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))).values():
             for declared in _finding_types_in(value):
                 told = found[declared.code]
                 told.severities[declared.severity.name] = None
                 told.messages |= dict.fromkeys(_template_of(declared.message))
-                told.advice |= dict.fromkeys(_template_of(declared.advice))
+                advice = declared.advice.sentence if isinstance(declared.advice, NextStep) else declared.advice
+                told.advice |= dict.fromkeys(_template_of(advice))
     return dict(sorted(found.items()))
 
 
