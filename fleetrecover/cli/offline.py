@@ -48,7 +48,7 @@ def take_and_save_survey(fleet: Fleet, transport: Transport, target: Path, *, re
 
 def print_saved_survey_diagnosis(origin: Path, options: RecoverOptions) -> int:
     """Print the diagnosis of a saved survey, and return the exit code."""
-    from fleetrecover.endings.next import NOTHING_TO_DO, decide_next_steps
+    from fleetrecover.endings.next import decide_next_steps, describe_next
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
 
@@ -56,7 +56,10 @@ def print_saved_survey_diagnosis(origin: Path, options: RecoverOptions) -> int:
     found, conclusion = offline.conclude_saved_survey(_read_survey_argument(origin), options)
     if settings.json:
         advice = decide_next_steps(found, conclusion.diagnosis)
-        print_json(diagnosis_document(found, conclusion.diagnosis) | {"next": advice.text or NOTHING_TO_DO}, advice)
+        print_json(
+            diagnosis_document(found, conclusion.diagnosis) | {"next": describe_next(conclusion.diagnosis, advice)},
+            advice,
+        )
     else:
         print_message(_("state at {taken_at}, from {origin}", taken_at=found.taken_at, origin=origin))
         print_diagnosis(settings.out, found, conclusion.diagnosis, verbose=settings.verbose)

@@ -184,8 +184,6 @@ def _block_if_certificates_expired(outage: _Outage) -> Diagnosis | None:
     with_data = [node for node in survey.nodes if node.has_member_data]
     if not any(any(certificate_validity_findings(survey, node)) for node in with_data):
         return None  # only hosts without data have them, and those are left out
-    if len(with_data) == 1:  # it will be the survivor
-        outage.findings.extend(missing_tool_findings(survey, with_data[0], survivor=True))
     diagnosis = outage.build_blocked_diagnosis(expired)
     if any(node.running_containers for node in survey.nodes):
         return diagnosis  # a running member may still serve the connections that it has
@@ -736,6 +734,8 @@ def block_if_etcd_cannot_run(
         return None
     # The operator can then remove the obstacles of all hosts before the next try.
     obstacles = [each for node in survey.nodes if node.is_accessible for each in host_obstacle_findings(survey, node)]
+    if choice is not None and list(hosts) == [choice.survivor] and len(voting_members(known)) > 1:  # a rebuild
+        obstacles += missing_tool_findings(survey, survey.node(choice.survivor), survivor=True)
     return replace(
         build_blocked_diagnosis(cause, known, choice, [*found, *obstacles], run), verdict=Verdict.QUORUM_LOST
     )

@@ -35,8 +35,6 @@ from fleetrecover.facts import RESEED, RESET, Survey
 from fleetrecover.language import _, format_text
 from fleetrecover.next_steps import NO_ADVICE, Advice, NextStep, as_advice
 
-NOTHING_TO_DO = _("Nothing to do.")
-
 
 def decide_next_steps(survey: Survey, diagnosis: Diagnosis) -> Advice:
     """Return what to do about a diagnosis."""
@@ -62,6 +60,13 @@ def decide_next_steps(survey: Survey, diagnosis: Diagnosis) -> Advice:
     if not steps and diagnosis.verdict is not Verdict.HEALTHY:
         return advice + as_advice(_("`recover` cannot fix this. Remove the cause, then run the same command again"))
     return advice + as_advice(*steps)
+
+
+def describe_next(diagnosis: Diagnosis, advice: Advice) -> str:
+    """Return the key `next` of JSON. The advice for a healthy cluster can wait."""
+    return (
+        _("Nothing to do.") if diagnosis.verdict is Verdict.HEALTHY and diagnosis.remedy is Remedy.NONE else advice.text
+    )
 
 
 def decide_steps_after_checks(survey: Survey, diagnosis: Diagnosis, found: Mapping[str, Sequence[Finding]]) -> Advice:
@@ -168,9 +173,8 @@ def _cure_idle_cluster(survey: Survey, diagnosis: Diagnosis, obstacles: Sequence
     unable = [node.name for node in there if first_host_obstacle_finding(survey, node, survey.healthy_nodes[0])]
     covered = {*missing} - {node.name for node in there} | {*unable}
     cures = [step for each in obstacles if each.node not in covered for step in steps_of(each)]
-    later = Advice(later=tuple(dict.fromkeys(step for each in obstacles for step in each.next_steps.later)))
     if not missing:
-        return as_advice(*cures_then_command(cures, diagnosis.command), later)
+        return as_advice(*cures_then_command(cures, diagnosis.command))
     total = len(survey.nodes)
     count = total - len(missing)
     members = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=total)
@@ -179,7 +183,7 @@ def _cure_idle_cluster(survey: Survey, diagnosis: Diagnosis, obstacles: Sequence
     way_back = way_back_advice(
         survey, survey, missing=missing, unable=unable, second_cluster=second_cluster, cures=cures
     )
-    return state + way_back + later
+    return state + way_back
 
 
 def _describe_remedy(survey: Survey, diagnosis: Diagnosis) -> tuple[NextStep, ...]:

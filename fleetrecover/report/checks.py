@@ -12,8 +12,10 @@ from rich.console import Console
 from fleetrecover.checks.table import Checked, CheckReport
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.merging import merge_similar_findings
+from fleetrecover.diagnosis.suggestions import suggests_recover
 from fleetrecover.flows.check import ClusterRow
 from fleetrecover.language import _, code_to_message, format_text, join_text, pad_text, pluralize
+from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.records.documents import finding_document
 from fleetrecover.report.ending import print_next_steps
 from fleetrecover.report.fit import Cut, print_to_fit_screen
@@ -32,6 +34,7 @@ def print_check_report(out: Console, report: CheckReport, *, verbose: bool = Fal
 
     Passed checks share a line if the screen is too short. `verbose` prevents that, and gives each finding its advice.
     """
+    advice = report.next_steps
     seen = any(node.reachable for node in report.observed.survey.nodes)
 
     def show(to: Console, cut: Cut) -> None:
@@ -39,7 +42,7 @@ def print_check_report(out: Console, report: CheckReport, *, verbose: bool = Fal
         print_wrapped(to, summarize_check_report(report), style="" if report.ok else "bold")
         for each in sorted(report.checked, key=lambda each: not each.has_problems):
             if each.findings or not together:
-                _print_check_result(to, each, advise=verbose)
+                _print_check_result(to, each, NO_ADVICE if verbose else advice)
         quiet = [each for each in report.checked if not each.findings]
         if quiet and not seen:
             titles = join_text(", ", (each.check.title for each in quiet))
@@ -49,12 +52,13 @@ def print_check_report(out: Console, report: CheckReport, *, verbose: bool = Fal
                 print_wrapped(to, titles, first=format_text("{:4} ", code_to_message(status)), then=" " * 5)
         if report.without is not None:
             print_wrapped(to, report.without.answer_text, style="" if report.without.allowed else "bold red")
-        print_next_steps(to, report.next_steps)
+        print_next_steps(to, advice)
 
     print_to_fit_screen(out, show, iter(()) if verbose else iter((Cut(nodes=True),)))
 
 
-def _print_check_result(out: Console, result: Checked, *, advise: bool) -> None:
+def _print_check_result(out: Console, result: Checked, told: Advice) -> None:
+    """Print a check with its findings. One keeps its own advice unless `Next` has `told` it, or has `recover` in its place."""
     unseen = (
         _(" (not checked on {unseen})", unseen=", ".join(result.unseen))
         if result.status == "unknown" and not result.blind
@@ -72,7 +76,10 @@ def _print_check_result(out: Console, result: Checked, *, advise: bool) -> None:
         mark, style = _MARK[found.severity]
         print_wrapped(out, found.message, first=format_text("  {:7} ", mark), then=" " * 10, style=style)
         is_shared = after is not None and after.advice == found.advice
-        if advise and found.advice and found.severity is not Severity.INFO and not is_shared:
+        is_told = told and (
+            suggests_recover(found.advice) or all(step.sentence in told.text for step in found.next_steps.steps)
+        )
+        if not is_told and found.advice and found.severity is not Severity.INFO and not is_shared:
             print_wrapped(out, found.advice, first=" " * 10 + "→ ", then=" " * 12)
 
 

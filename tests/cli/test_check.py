@@ -62,7 +62,7 @@ def test_the_verdict_begins_stdout_and_progress_goes_to_stderr(run: Any) -> None
     _, out, err = run("check", second=AWAY)
     assert out.splitlines()[0].endswith("checks failed.")
     assert "FAIL login, sudo and permissions" in out
-    assert "start sshd there" in out.partition("Next:")[2]
+    assert "→ start sshd there" in out and "Next: make etcd2 reachable" in out
     assert "querying 2 nodes" in err
 
 

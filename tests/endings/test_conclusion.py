@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.endings.conclusion import Conclusion, conclude_from_diagnosis, diagnose_and_verify, non_voter_hosts
-from fleetrecover.endings.next import decide_next_steps
+from fleetrecover.endings.next import decide_next_steps, describe_next
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Hashes, Role, Survey
 from fleetrecover.flows.recovery import flow, observe
@@ -126,7 +126,9 @@ def test_recover_verify_and_diagnose_agree_on_each_defect(name: str, monkeypatch
     assert told.verdict is verdict, told.diagnosis.why
     assert told.exit_code == diagnosed == recovered == verdict.exit_code
     assert told.verification.ok is (verdict is Verdict.HEALTHY), "no ten good checks beside another verdict"
-    assert bool(decide_next_steps(fleet.survey(), told.diagnosis)) is (verdict is not Verdict.HEALTHY)
+    assert (describe_next(told.diagnosis, decide_next_steps(fleet.survey(), told.diagnosis)) == "Nothing to do.") is (
+        verdict is Verdict.HEALTHY
+    )
 
 
 def worlds() -> Iterator[tuple[FakeFleet, RecoverOptions]]:

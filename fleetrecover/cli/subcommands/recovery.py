@@ -122,7 +122,7 @@ def diagnose(
                 origin, build_recover_options(dead, survivor, base=base, accept_damage=accept_damage)
             )
         )
-    from fleetrecover.endings.next import NOTHING_TO_DO, decide_next_steps
+    from fleetrecover.endings.next import decide_next_steps, describe_next
     from fleetrecover.flows.lost_writes import collect_lost_keys_for_diagnosis
     from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
     from fleetrecover.records.documents import diagnosis_document
@@ -145,7 +145,7 @@ def diagnose(
     if settings.fab_options is not None:
         advice = _advise_fab_tasks(advice, diagnosis, survivor)
     if settings.json:
-        document = diagnosis_document(found, diagnosis) | {"next": advice.text or NOTHING_TO_DO}
+        document = diagnosis_document(found, diagnosis) | {"next": describe_next(diagnosis, advice)}
         print_json(document | ({"trial": [asdict(each) for each in trials]} if trial else {}), advice)
     else:
         for each in trials:
@@ -452,7 +452,7 @@ def _recover_and_print_report(
 def verify() -> None:
     """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
     from fleetrecover.cluster.options import RecoverOptions
-    from fleetrecover.endings.next import NOTHING_TO_DO, decide_next_steps
+    from fleetrecover.endings.next import decide_next_steps, describe_next
     from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
     from fleetrecover.records.documents import verification_document
     from fleetrecover.report.diagnosis import print_verified_cluster
@@ -464,7 +464,10 @@ def verify() -> None:
         rest = {"cluster": fleet.cluster, "verdict": conclusion.verdict.value, "missing": list(conclusion.missing)}
         advice = decide_next_steps(found, conclusion.diagnosis)
         print_json(
-            verification_document(conclusion.verification) | rest | {"next": advice.text or NOTHING_TO_DO}, advice
+            verification_document(conclusion.verification)
+            | rest
+            | {"next": describe_next(conclusion.diagnosis, advice)},
+            advice,
         )
     else:
         print_verified_cluster(settings.out, found, conclusion, verbose=settings.verbose)
