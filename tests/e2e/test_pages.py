@@ -188,6 +188,7 @@ ELSEWHERE = {
     "snapshot restore ./backups/nightly.zip --like etcd-inspect.json",  # test_snapshots.py
     "snapshot save new-addresses --fetch .",  # test_rke_restore.py
     *("plan -o plan.json", "recover --plan plan.json"),  # test_bump.py
+    "recover --yes prod --patroni-primary pg1",  # tests/combinations/test_patroni.py
     "recover --work-dir /mnt/spare",  # test_data_directories.py
     "recover --image IMAGE",  # test_certificates.py
     "diagnose --trial",  # test_trial.py
