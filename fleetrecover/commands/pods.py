@@ -622,8 +622,8 @@ def _ctr_archive_command(verb: str) -> str:
     Without it, version 2 streams the archive through its transfer service, and an export exits with 0 before it has
     written the end. test_an_image_is_copied_whole_from_containerd_2
     """
-    local = f"$(ctr images {verb} --help | sed -n 's/^ *--local .*/--local/p')"
-    return f"ctr --namespace k8s.io images {verb} {local}"
+    read_flag = f"flag=$(ctr images {verb} --help | sed -n 's/^ *--local .*/--local/p')"
+    return f'{read_flag}; ctr --namespace k8s.io images {verb} ${{flag:+"$flag"}}'
 
 
 def save_image(reference: str) -> Command:

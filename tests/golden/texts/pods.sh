@@ -208,7 +208,7 @@ elif [ "$engine" = CRI-O ]; then
   podman load >/dev/null
   podman image exists etcd:1
 else
-  ctr --namespace k8s.io images import $(ctr images import --help | sed -n 's/^ *--local .*/--local/p') - >/dev/null
+  flag=$(ctr images import --help | sed -n 's/^ *--local .*/--local/p'); ctr --namespace k8s.io images import ${flag:+"$flag"} - >/dev/null
   ctr --namespace k8s.io images ls -q | grep -qxF docker.io/library/etcd:1
 fi
 undo: the image stays
@@ -412,7 +412,7 @@ FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml 
 case $engine in
   Docker) docker save etcd:1 ;;
   CRI-O) podman save etcd:1 ;;
-  *) ctr --namespace k8s.io images export $(ctr images export --help | sed -n 's/^ *--local .*/--local/p') - docker.io/library/etcd:1 ;;
+  *) flag=$(ctr images export --help | sed -n 's/^ *--local .*/--local/p'); ctr --namespace k8s.io images export ${flag:+"$flag"} - docker.io/library/etcd:1 ;;
 esac
 
 === run_once
