@@ -48,6 +48,9 @@ def decide_next_steps(survey: Survey, diagnosis: Diagnosis) -> Advice:
     blocker = blocker or next(filter(offers_restore, obstacles), None)
     waiting = [step for each in obstacles if each.declared.can_wait and each != blocker for step in steps_of(each)]
     obstacles = [each for each in obstacles if not each.declared.can_wait and each != blocker]
+    # "Fix that error" says nothing beside a real cure for the same host, or beside another way out.
+    cured = {each.node for each in obstacles if not each.declared.prevents_start}
+    obstacles = [each for each in obstacles if not (each.declared.prevents_start and (blocker or each.node in cured))]
     if blocker is None and diagnosis.remedy in (Remedy.NONE, Remedy.BLOCKED):
         advice = _cure_idle_cluster(survey, diagnosis, obstacles)
     else:
@@ -149,7 +152,10 @@ def _list_hosts_that_hold_up(
         return first
     # Its etcd may be running, so no recovery begins without it.
     unread = {node.name for node in survey.nodes if ssh_responds(node) and not node.is_accessible}
-    obstructed = {each.node for each in obstacles if blocker is not None or each.declared.prevents_start} | first
+    failing = (
+        obstacles if blocker is not None else [each for each in diagnosis.findings if each.declared.prevents_start]
+    )
+    obstructed = {each.node for each in failing} | first
     with_data = [each.host for each in diagnosis.voters if each.host and survey.node(each.host).log is not None]
     stuck = sorted((name for name in with_data if name in obstructed - unread), key=lambda name: name not in first)
     lacking = (diagnosis.quorum or quorum(len(survey.nodes))) - len({*with_data, *unread} - {*stuck})

@@ -26,6 +26,7 @@ import fleetrecover.flows.recovery.single_step
 import fleetrecover.flows.restore.flow
 import fleetrecover.flows.restore.observe
 import fleetrecover.flows.restore.run
+import fleetrecover.flows.rke_sources
 import fleetrecover.flows.salvage
 import fleetrecover.flows.session
 import fleetrecover.flows.undo.cleanup
@@ -330,6 +331,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "_read_from_earlier_run": lambda *_: None,
         "_query_operating_system": lambda *_: "",
     },
+    fleetrecover.flows.rke_sources: {"read_rke_states_from_etcd": lambda *_: ()},
     fleetrecover.flows.salvage: {"collect_member_hashes": hashes_of},
     fleetrecover.flows.session: {
         "lock_nodes": held,
