@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
-from shlex import quote
 
 from fleetrecover.cluster.histories import find_nodes_ahead_of_cluster
 from fleetrecover.cluster.options import RecoverOptions
@@ -28,6 +28,7 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
     """Raise Undetermined if a voter may be serving elsewhere, and Refused if the cluster is available or a disk is absent."""
     if has_restore_moved_data(inputs):
         return
+    restore = inputs.replacing_command or Rerun(("snapshot", "restore", inputs.chosen.name, "--replace-living"))
     # A member that is not fenced could keep serving the old data beside the restored cluster.
     away = find_unaccounted_voters(survey, RecoverOptions(inputs.dead), inputs.members)
     hosts = {node.name for node in survey.nodes if not node.is_accessible} - inputs.dead
@@ -39,12 +40,11 @@ def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
             len(missing),
             missing=", ".join(missing),
         )
-        again = f"snapshot restore {quote(inputs.chosen.name)}"
+        again = shlex.join(word for word in restore.arguments if word != "--replace-living" or inputs.replace_living)
         found = unaccounted_voters_finding(survey, missing, inputs.members, so, dead=inputs.dead, command=again)
         raise Undetermined(_("{message}; nothing was changed", message=found.message), hint=found.next_steps)
     if inputs.replace_living:
         return
-    restore = inputs.replacing_command or Rerun(("snapshot", "restore", inputs.chosen.name, "--replace-living"))
 
     def advise(first: str) -> str:
         return _("{advice}; to restore the snapshot anyway: `{restore}`", advice=first, restore=restore)

@@ -16,7 +16,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.suggestions import suggested_commands
+from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
@@ -142,6 +142,13 @@ def test_an_available_cluster_is_overwritten_only_with_replace_living() -> None:
     with pytest.raises(Refused, match="is available"):
         plan_restore(living)
     assert plan_restore(living, replace_living=True).targets == ("n1",)
+
+
+def test_the_restore_that_declares_a_host_dead_keeps_the_operators_options() -> None:
+    typed = Rerun(("snapshot", "restore", "nightly", "--at", "7", "--replace-living"))
+    with pytest.raises(Undetermined) as caught:
+        plan_restore(FakeFleet.broken(3, dead=1).survey(), replacing_command=typed)
+    assert "`fleetrecover snapshot restore nightly --at 7 --dead n3`" in (caught.value.hint or "")
 
 
 def test_a_restore_stops_the_dependents_and_the_followers_before_the_leader() -> None:
