@@ -67,6 +67,7 @@ class RecoveryReport:
     revision: RevisionChange | None = None
     loss_window: LossWindow | None = None
     _: KW_ONLY
+    cause_remains: bool = False  # `next_steps` name a cause that will stop etcd again
     dead: tuple[str, ...] = ()  # the hosts that were declared dead
     outside: tuple[str, ...] = ()  # the voters that have no host in the inventory
     unreachable: tuple[str, ...] = ()  # the other hosts in `left_out` that did not respond

@@ -23,6 +23,7 @@ from fleetrecover.report.diagnosis import print_plan_for_confirmation
 from tests.planning.builders import NO_STATUS, healthy_survey, with_node
 from tests.report.test_console import Screen
 from tests.worlds.builders import off, on, product, say, serving  # noqa: F401 - product is a fixture
+from tests.worlds.obstacles import SLOW, Case, Site
 
 
 def without(*dead):
@@ -146,3 +147,11 @@ def test_the_last_screen_says_that_the_api_server_is_ready_only_if_that_was_seen
     )
     text = shown(replace(report, verification=replace(report.verification, checks=(check,))))
     assert ("Kubernetes: the API server is ready on n1, n2" in text) is ready
+
+
+def test_a_slow_disk_is_the_last_advice_of_a_recovery_that_has_worked():
+    site = Site(Case("majority gone", 3, ((SLOW, "n1"),)))
+    text = shown(say(site.world, "recover", "n2", "n3").report)
+    assert text.startswith("Recovered: 1 of 3 members healthy")
+    assert text.index("Next: Do not start") < text.index("2. start n3") < text.index("etcd needs flushes under")
+    assert text.count("etcd needs flushes under") == 1

@@ -608,13 +608,16 @@ class RecoveryRun:
 
 def _with_remaining_outage_causes(report: RecoveryReport, causes: Sequence[Finding]) -> RecoveryReport:
     """Return the report of a cluster that is available for now, but still has the causes of its outage."""
-    remaining = as_advice(*map(finding_as_advice, causes)).postponed()
-    # Without missing hosts, the run's own advice is about the same causes.
-    advice = report.next_steps + remaining if report.missing else remaining
+    advice = report.next_steps
+    for cause in causes:
+        if cause.advice not in advice.text:  # the final diagnosis may have it already
+            own = finding_as_advice(cause)
+            advice = advice + own.postponed() if cause.declared.can_wait else own + advice
     return replace(
         report,
         exit_code=report.exit_code or Verdict.DEGRADED.exit_code,
         next_steps=advice,
+        cause_remains=not all(cause.declared.can_wait for cause in causes),
     )
 
 
