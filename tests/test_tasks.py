@@ -20,11 +20,13 @@ from fabric.main import make_program
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.cli.subcommands import recovery
-from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.suggestions import then_recover
 from fleetrecover.errors import Refused
 from fleetrecover.flows.recovery import single_step
 from fleetrecover.flows.recovery.single_step import was_plan_confirmed_earlier
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.documents import plan_document
@@ -256,6 +258,17 @@ def test_read_only_tasks_also_name_the_next_task(
         assert capsys.readouterr().out.endswith("begins the recovery:\n    fab fence --dead n3\n")
         tasks.plan.body(None, dead="n3")
         assert "Next: record run state, on n1:\n    fab fence --dead n3\n" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("remedy", "command"), [(Remedy.FINISH, "fleetrecover recover"), (Remedy.BLOCKED, "fab diagnose")]
+)
+def test_fab_diagnose_names_itself_only_after_a_cure(monkeypatch, remedy, command) -> None:
+    monkeypatch.setattr(settings, "fab_options", " --dead n3")
+    found = diagnose(lost(wiped=1, dead=1).survey(), RecoverOptions(frozenset({"n3"})))
+    found = replace(found, remedy=remedy, cause=found.findings[0] if remedy is Remedy.BLOCKED else None)
+    advice = recovery._advise_fab_tasks(as_advice(then_recover("wait", found.command)), found, None)
+    assert advice.text == f"wait, then run `{command} --dead n3`"
 
 
 def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path, monkeypatch) -> None:

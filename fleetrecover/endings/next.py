@@ -55,7 +55,10 @@ def decide_next_steps(survey: Survey, diagnosis: Diagnosis) -> Advice:
         advice = _cure_idle_cluster(survey, diagnosis, obstacles)
     else:
         advice = _cure_around_command(survey, diagnosis, blocker, obstacles, restores)
-    advice += Advice(later=tuple(map(label_with_hosts, merge_steps(waiting))))
+    last_resorts = dict.fromkeys(
+        step for each in obstacles for step in each.next_steps.later if step not in advice.later
+    )
+    advice += Advice(later=(*last_resorts, *map(label_with_hosts, merge_steps(waiting))))
     if advice.steps or advice.later:
         return advice
     remaining = [each for each in advised if not is_note(each) and not is_symptom(survey, diagnosis, each)]
@@ -80,7 +83,8 @@ def decide_steps_after_checks(survey: Survey, diagnosis: Diagnosis, found: Mappi
     told = [each for each in diagnosis.findings if advice and _is_part_of_outage(survey, diagnosis, each)]
     for title, findings in found.items():
         others = (each for each in findings if each.severity is not Severity.INFO and each not in told)
-        for step in map(label_with_hosts, merge_steps([step for each in others for step in steps_of(each)])):
+        steps = [step for each in others for step in steps_of(each) if step.sentence not in advice.text]
+        for step in map(label_with_hosts, merge_steps(steps)):
             advice += as_advice(replace(step, sentence=format_text("{}: {}", title, step.sentence)))
     return advice
 
@@ -122,6 +126,10 @@ def _cure_around_command(
     has_own_way = not all(way.is_alternative for way in ways)
     before = list_cures(cures) if has_own_way else cures_then_command(cures, diagnosis.command)
     steps = [*before, *_with_restores(ways, restores, blocker)]
+    is_hopeless = blocker is not None and blocker.declared.lacks_survivor
+    if has_own_way and (cures or after) and not is_hopeless and not any(suggested_commands(way.text) for way in ways):
+        # The command that follows the other cures lacks the operator's options.
+        steps.append(NextStep(_("run `{command}`", command=diagnosis.command)))
     steps += cures_then_command(after, replace(RECOVER, dead=diagnosis.command.dead))
     return replace(own, steps=tuple(steps))
 
@@ -187,7 +195,13 @@ def _cure_idle_cluster(survey: Survey, diagnosis: Diagnosis, obstacles: Sequence
     state = Advice(facts=(_("The cluster is available on only {members}.", members=members),))
     second_cluster = missing if len(missing) >= quorum(total) else ()
     way_back = way_back_advice(
-        survey, survey, missing=missing, unable=unable, second_cluster=second_cluster, cures=cures
+        survey,
+        survey,
+        missing=missing,
+        unable=unable,
+        second_cluster=second_cluster,
+        cures=cures,
+        retry=diagnosis.command,
     )
     return state + way_back
 

@@ -7,14 +7,17 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity, sort_by_severity
-from fleetrecover.diagnosis.result import SNAPSHOT_INSTEAD, build_blocked_diagnosis
+from fleetrecover.diagnosis.result import SNAPSHOT_INSTEAD, Verdict, build_blocked_diagnosis
 from fleetrecover.diagnosis.rules.elections import EXITS
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.diagnosis.rules.members import MEMBER_RETURNED
 from fleetrecover.diagnosis.rules.reachability import ADDRESS_GONE, NO_SURVIVOR
 from fleetrecover.diagnosis.rules.replicas import NO_DATABASE
-from fleetrecover.diagnosis.suggestions import Rerun, render_advice
+from fleetrecover.diagnosis.suggestions import Rerun, render_advice, then_recover
+from fleetrecover.endings.conclusion import mark_diagnosis_blocked
+from fleetrecover.endings.next import decide_steps_after_checks
 from fleetrecover.endings.triage import end_with_diagnosis
+from fleetrecover.errors import Refused
 from fleetrecover.facts import Problem
 from fleetrecover.next_steps import as_advice
 from tests.golden.fleets import lost, serving, wiped_last
@@ -87,7 +90,7 @@ def test_another_hosts_obstacle_is_a_fact_and_a_further_step():
     assert (ending.cause, codes(ending.findings), ending.advice.step_texts) == (
         "n1: 1 left",
         ["space"],
-        ["free 1", "n2: free 2"],
+        ["free 1", "run `fleetrecover recover`", "n2: free 2"],
     )
 
 
@@ -158,3 +161,24 @@ def test_a_cause_without_a_survivor_stands_for_its_hosts_warnings_and_their_rest
         (quoted,),
         [same.code, keep.code],
     )
+
+
+def test_a_refusal_without_a_command_is_followed_by_the_operators_own_before_any_other():
+    survey = lost(wiped=1).survey()
+    diagnosis = diagnose(survey, RecoverOptions(survivor="n2", method="reset"))
+    expired = error("n3", "certificate-expired", "n3: it has expired", then_recover("renew it"))
+    refused = mark_diagnosis_blocked(
+        replace(diagnosis, findings=(expired,)), Refused("n2 lacks space", hint="free 38 MB")
+    )
+    assert end_with_diagnosis(survey, refused).advice.step_texts == [
+        "free 38 MB",
+        "run `fleetrecover recover --survivor n2 --method reset`",
+        "n3: renew it, then run `fleetrecover recover`",
+    ]
+
+
+def test_check_gives_a_step_of_the_diagnosis_only_once():
+    survey = serving().survey()
+    differ = Finding(Severity.WARNING, None, "not-whole", "the contents differ", as_advice(RESTORE))
+    diagnosis = replace(diagnose(survey, RecoverOptions()), verdict=Verdict.DEGRADED, findings=(differ,))
+    assert decide_steps_after_checks(survey, diagnosis, {"cluster": [differ]}).step_texts == [RESTORE]

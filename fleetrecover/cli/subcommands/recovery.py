@@ -165,7 +165,11 @@ def _advise_fab_tasks(advice: Advice, diagnosis: Diagnosis, survivor: str | None
         task = _("`fab fence{options}` shows the plan and begins the recovery", options=settings.fab_options)
     elif diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
         task = _("`fab plan{options}` shows every step and the first task", options=settings.fab_options)
+    elif diagnosis.cause is None:  # only `recover` finishes a run
+        return advice
     else:
+        again = f"fab diagnose{settings.fab_options}"
+        advice = advice.map_fields(lambda field: again if field == diagnosis.command else field)
         return rewrite_advice_for_fab(advice, "diagnose", survivor)
     cures = takewhile(lambda step: diagnosis.command not in suggested_commands(step.text), advice.steps)
     return as_advice(*cures, task)

@@ -491,7 +491,11 @@ def _dead_argument_for_label(survey: Survey, label: str, found: ClusterMember | 
 def regain_access_advice(survey: Survey, nodes: Sequence[NodeFacts]) -> Advice:
     """Return the cures for hosts that respond, but could not be read."""
     cures = dict.fromkeys(_restore_access_step(survey, node) for node in nodes)
-    return as_advice(*cures) + as_advice(_replaced_host_advice(survey, nodes)).postponed()
+    # Beside a quorum, a closed port is more likely a stopped sshd. If the host is gone, the refusal of --dead has the way on.
+    doubtful = [
+        node for node in nodes if not (survey.healthy_nodes and node.problem and node.problem.kind in _NOT_ABOUT_LOGIN)
+    ]
+    return as_advice(*cures) + as_advice(_replaced_host_advice(survey, doubtful)).postponed()
 
 
 def _restore_access_step(survey: Survey, node: NodeFacts) -> NextStep:

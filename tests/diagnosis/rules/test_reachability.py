@@ -211,7 +211,11 @@ def test_the_advice_for_an_unreachable_non_member_or_survivor_is_to_bring_it_bac
         f"start etcd3 (keep its disk if you can), {brings}",
         True,
     )
-    assert told(unreachable_host_finding(there, CLOSED)) == ("host-not-member", f"{LET_IN}, {brings}", True)
+    assert told(unreachable_host_finding(survey(FIRST, CLOSED), CLOSED)) == (
+        "host-not-member",
+        f"{LET_IN}, {brings}",
+        True,
+    )
     again = "bring etcd3 back, then run the same command again; or X"
     assert told(unreachable_survivor_finding(there, unreachable_node(3), "X")) == ("no-survivor", again, False)
     assert told(unreachable_survivor_finding(there, CLOSED, "X")) == ("no-survivor", f"{LET_IN}; or X", False)
