@@ -519,7 +519,7 @@ def _find_access_hint(survey: Survey, node: NodeFacts) -> tuple[tuple[str, ...],
         has_same_reason = describe_why_inaccessible(survey, other) == describe_why_inaccessible(survey, node)
         return other.problem.hint == node.problem.hint or (has_same_reason and node.problem.kind != HostKeyProblem.kind)
 
-    alike = list(filter(is_alike, survey.nodes))
+    alike = list(filter(is_alike, survey.nodes)) or [node]
     hint = next((each.problem.hint for each in alike if each.problem and each.problem.hint), None)
     return tuple(each.name for each in alike), hint or _SEE_SURVEY
 
