@@ -92,8 +92,10 @@ def is_rke(survey: Survey) -> bool:
 def describe_rebuild_by_rke(missing: Sequence[str]) -> str:
     """Return the line on RKE's own way back for hosts that are not members, which says where its steps are."""
     return ngettext(
-        "To let Rancher or RKE rebuild {missing}, first remove it there and move its data away (steps: diagnose -v).",
-        "To let Rancher or RKE rebuild {missing}, first remove them there and move their data away (steps: diagnose -v).",
+        "To let Rancher or RKE rebuild {missing}, first remove it there and move its data away "
+        "(steps: `fleetrecover diagnose -v`).",
+        "To let Rancher or RKE rebuild {missing}, first remove them there and move their data away "
+        "(steps: `fleetrecover diagnose -v`).",
         len(missing),
         missing=", ".join(missing),
     )
