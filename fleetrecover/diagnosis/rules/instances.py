@@ -640,7 +640,7 @@ AMBIGUOUS_INSTANCE = FindingType(
 
 _UNIDENTIFIED_INSTANCE = AMBIGUOUS_INSTANCE.with_wording(
     N_("{node} has no {noun} {wanted}, and nothing shows whether this etcd is the cluster's: {candidates}"),
-    N_('if it is, set {key} = "NAME" in the [[hosts]] table of {node} in hosts.toml. Otherwise {otherwise}'),
+    N_('if it is, set {key} = "{name}" in the [[hosts]] table of {node} in hosts.toml. Otherwise {otherwise}'),
 )
 
 
@@ -664,6 +664,7 @@ def ambiguous_instance_findings(survey: Survey, node: NodeFacts) -> Iterator[Fin
             ", ", (format_text("{} ({})", each.name, each.data_path or _("data not known")) for each in candidates)
         ),
         key=key,
+        name=candidates[0].name,
         otherwise=otherwise,
     )
 
