@@ -19,7 +19,6 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.kept import Reserve, copy_snapshot, kept_directory, link_snapshot, read_snapshot_marks
 from fleetrecover.commands.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import join
-from fleetrecover.commands.snapshots import SnapshotFile
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import NodeFacts, Survey
@@ -43,8 +42,6 @@ _UNDATED_BEHIND = 3
 """A file without a time in its name may be a new copy of an old snapshot, so it takes this many to end the search."""
 _FREE_PERCENT = 20
 """The share of a disk that all copies but the first leave free. A kubelet evicts pods at 15%."""
-_LEAST_FREE_PERCENT = 10
-"""The share that a run's first copy leaves free if an earlier run has kept a file there, or repeated runs would fill the disk."""
 _KEPT, _LINKED = "kept", "linked"
 _STAMPED_NAME = re.compile(rf"({_KEPT}|{_LINKED})-\d{{8}}T\d{{6}}Z-(?P<original>.+)")
 
@@ -69,8 +66,7 @@ def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache
 
     def keep_on_host(host: Host) -> list[_Outcome] | str:
         try:
-            ahead, kept = _list_ahead_and_kept(survey, transport, cache, host)
-            return _keep_files(survey, transport, host, ahead, first_percent=_LEAST_FREE_PERCENT if kept else 0)
+            return _keep_files(survey, transport, host, _find_unkept_ahead(survey, transport, cache, host))
         except StoreError as error:
             return error.message
 
@@ -94,27 +90,21 @@ def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache
     return as_advice(*lines)
 
 
-def _list_ahead_and_kept(
-    survey: Survey, transport: Transport, cache: ReadCache, host: Host
-) -> tuple[list[SnapshotCopy], list[SnapshotFile]]:
-    """Return a host's marked snapshots that are ahead and not kept yet, the highest revision first, and its kept files.
-
-    Raises StoreError, RemoteError.
-    """
+def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, host: Host) -> list[SnapshotCopy]:
+    """Return a host's marked snapshots that are ahead, the highest revision first. Raises StoreError, RemoteError."""
     snapshots = survey.fleet.etcd.snapshots
     marks: dict[str, list[LostRevisions]] = {}
     for name, lost in NodeReader(host, transport).read(read_snapshot_marks(SchedulePaths(snapshots))):
         if not name.startswith(PREFIX):  # the schedule reads the marks
             marks.setdefault(name, []).append(lost)
     if not marks:
-        return [], []
+        return []
     # Only the revision matters, so no file is verified.
     store = HostStore(
         host, transport, snapshots, cache=cache, above=ANY_REVISION, now=furthest_ahead_clock_time(survey)
     )
     listed = store.read_directory()
-    kept = [file for file in listed.files if file.is_kept]
-    handled = {(file.size, file.mtime, _original_name(file.name)) for file in kept}
+    handled = {(file.size, file.mtime, _original_name(file.name)) for file in listed.files if file.is_kept}
     unkept = tuple(
         file
         for file in listed.files
@@ -124,7 +114,7 @@ def _list_ahead_and_kept(
     for order in AgeOrder:
         opened = store.open_newest(replace(listed, files=unkept), len(unkept), [order])
         ahead |= {file.path: file for file in _take_while_ahead(survey, opened, marks)}
-    return sorted(ahead.values(), key=lambda file: file.revision or 0, reverse=True), kept
+    return sorted(ahead.values(), key=lambda file: file.revision or 0, reverse=True)
 
 
 def _take_while_ahead(
@@ -159,9 +149,7 @@ def shares_overwrites(kept: SnapshotCopy) -> bool:
     return kept.name != _kept_name(_original_name(kept.name), kept.mtime)
 
 
-def _keep_files(
-    survey: Survey, transport: Transport, host: Host, files: Sequence[SnapshotCopy], *, first_percent: int
-) -> list[_Outcome]:
+def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequence[SnapshotCopy]) -> list[_Outcome]:
     """Link or copy a host's files, which are given highest revision first. Raises RemoteError."""
     directory, node = kept_directory(survey.fleet.etcd.snapshots), survey.node(host.name)
     now = (parse_iso_timestamp(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)  # its job goes by the host's clock
@@ -174,7 +162,7 @@ def _keep_files(
         return ""
 
     outcomes = []
-    percent = first_percent  # the first copy has the most data, and may take more of the disk than the others
+    percent = 0  # the first copy has the most data, and may take a disk below the share that the others leave
     for file in files:
         path = posixpath.join(directory, _kept_name(file.name, file.mtime))
         is_link_enough = is_written_once(file, now)

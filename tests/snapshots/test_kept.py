@@ -159,16 +159,6 @@ def test_further_copies_go_by_revision_and_leave_a_fifth_of_the_disk_free(cluste
     assert cluster.restore(*restored) == "", "a later run takes no more of the disk"
 
 
-@pytest.mark.parametrize(("percent", "is_copied"), [(19, False), (21, True)])
-def test_the_first_copy_of_a_later_run_leaves_a_tenth_of_the_disk_free(cluster, monkeypatch, percent, is_copied):
-    _, *restored = take(cluster)
-    limit_disk(cluster, monkeypatch, SIZE * percent // 100)
-    take(cluster, "Sun.db")
-    assert "stays in" in cluster.restore(*restored)
-    take(cluster, "Mon.db")
-    assert ("stays in" in cluster.restore(*restored)) is is_copied
-
-
 def test_a_copy_that_fails_leaves_only_a_link(cluster, monkeypatch):
     run_script, fault = cluster.run_script, 'cp() { : > "$3"; echo "No space left on device" >&2; return 1; }\n'
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
