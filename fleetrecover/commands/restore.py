@@ -73,8 +73,10 @@ def detect_restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
         f"version=$({print_version} 2>/dev/null | sed -n 's/^etcd Version: *//p') || true\n"
         'echo "version=$version"\n'
         f'case "$version" in 3.[0-4].*) ;; *)\n{try_tool("etcdutl")};;\nesac\n'
-        f'case "$version" in "" | 3.[0-5].*)\n{try_tool("etcdctl")};;\n'
-        f'*) case "$text" in {_NO_ETCDUTL}) echo tool=; exit 0;; esac;;\nesac\n'
+        # A host whose server alone was upgraded may have an older etcdctl, which still restores.
+        f"etcdutl_text=${{text:-}}\n{try_tool('etcdctl')}\n"
+        f'case "$version" in "" | 3.[0-5].*) ;; *)\n  text=$etcdutl_text\n'
+        f'  case "$text" in {_NO_ETCDUTL}) echo tool=; exit 0;; esac;;\nesac\n'
         'echo "$text" >&2; exit 1\n'
     )
 

@@ -203,6 +203,7 @@ def restore_tool_of(directory, version, **tools):
 def test_etcd_3_6_without_etcdutl_has_no_restore_tool_and_3_5_has_etcdctl(tmp_path):
     assert restore_tool_of(tmp_path, "3.6.14", etcdctl="echo usage") == restore.RestoreTool("", False, "3.6.14")
     assert restore_tool_of(tmp_path, "3.5.16", etcdctl="echo --data-dir").name == "etcdctl"
+    assert restore_tool_of(tmp_path, "3.6.14").name == "etcdctl", "only the server was upgraded"
     assert restore_tool_of(tmp_path, "3.6.14", etcdutl="echo --data-dir").name == "etcdutl"
 
 
