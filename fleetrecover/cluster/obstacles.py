@@ -46,8 +46,10 @@ def is_blocked_by_full_disk(node: NodeFacts) -> bool:
     is_empty = data is not None and not data.has_member and not data.forbidden and data.absent is None
     # The run reuses the space of its own copies.
     is_staging = any(run_dir.has_moved_data for run_dir in node.open_run_dirs())
-    has_failed = bool(node.last_error) or any(each.error and not each.is_running for each in node.containers)
-    return ((is_empty and not is_staging) or has_failed) and _lacks_space(node)
+    # Docker keeps the error of a start after space was freed, so it counts only while there is none at all.
+    has_no_room = data is not None and data.free < _RECORD_SPACE and not node.running_containers
+    cannot_launch = has_no_room and any(each.error for each in node.containers)
+    return ((is_empty and not is_staging) or bool(node.last_error) or cannot_launch) and _lacks_space(node)
 
 
 def _lacks_space(node: NodeFacts) -> bool:

@@ -61,6 +61,12 @@ def test_a_cause_that_is_still_there_blocks_the_start(
     assert (found.verdict, found.remedy, found.cause.code) == (Verdict.QUORUM_LOST, Remedy.BLOCKED, code)
 
 
+def test_dockers_error_does_not_block_the_start_once_some_space_is_freed() -> None:
+    one = crashing(containers=(container("exited", error="mkdir /x: no space left on device"),))
+    found = diagnose(survey(replace(one, data=replace(one.data, free=50_000_000))), RecoverOptions())
+    assert found.remedy is Remedy.START
+
+
 def test_an_image_older_than_the_data_is_named_although_it_has_written_to_the_wal() -> None:
     one = crashing(last_error="cluster cannot be downgraded", signs=(LastWrite("0.wal", 2_000_000_000),))
     told = diagnose_and_verify(survey(replace(one, db=replace(one.db, cluster_version="3.5.0"))), RecoverOptions())
