@@ -242,7 +242,7 @@ def _draft_member_hosts(found: _HostSearch, cluster: str | None, others: Sequenc
     survey, node = found.search.survey, found.search.survey.nodes[0]
     by_address = replace(survey, nodes=(replace(node, host=replace(node.host, name=node.host.address)),))
     unsupported = [each.message for each in unsupported_setup_findings(by_address)]
-    _refuse_several_members(survey)
+    _refuse_several_members(found.search)
     try:
         draft = draft_from_node(node, cluster or _default_cluster_name(node))
     except InputError as error:
@@ -273,14 +273,15 @@ def _draft_member_hosts(found: _HostSearch, cluster: str | None, others: Sequenc
     return replace(draft, notes=(*unsupported, *draft.notes))
 
 
-def _refuse_several_members(survey: Survey) -> None:
+def _refuse_several_members(search: SearchResult) -> None:
     """Raise InputError if the host has more than one member of a cluster, as in Compose's usual file."""
     from fleetrecover.cluster.instances import describe_instance
     from fleetrecover.diagnosis.suggestions import OnHost
     from fleetrecover.inventory.from_node import find_colocated_members
     from fleetrecover.runtime import runtime_of
 
-    node = survey.nodes[0]
+    survey = search.survey
+    node = replace(survey.nodes[0], containers=(*survey.nodes[0].containers, *search.peers))
     members, manual_commands = find_colocated_members(node), runtime_of(survey.fleet).manual_commands
     if len(members) < 2:
         return

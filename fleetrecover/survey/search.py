@@ -42,6 +42,9 @@ class SearchResult:
     unmanaged: str = ""
     _: KW_ONLY
     others: tuple[str, ...] = ()
+    peers: tuple[
+        Container, ...
+    ] = ()  # the host's instances with the same --initial-cluster, which other surveys have found
 
 
 def find_etcd(
@@ -61,7 +64,18 @@ def find_etcd(
     surveys = _survey_each_runtime(first, transport, etcd_traces)
     found = _choose_host_etcd(surveys, transport, etcd_traces, problem.message if problem else "")
     others = dict(_describe_other_etcds(found.survey, surveys, reader))
-    return replace(found, notes=(*found.notes, *others.values()), others=tuple(others))
+    return replace(
+        found, notes=(*found.notes, *others.values()), others=tuple(others), peers=_list_peers(found.survey, surveys)
+    )
+
+
+def _list_peers(chosen: Survey, surveys: Sequence[Survey]) -> tuple[Container, ...]:
+    own = _surveyed_etcd_instance(chosen)
+    if own is None or own.config is None or not own.config.initial_cluster:
+        return ()
+    alike = (each for each in surveys if each is not chosen and each.fleet.etcd.runtime == chosen.fleet.etcd.runtime)
+    instances = (one for each in alike for one in each.nodes[0].containers if one.id != own.id)
+    return tuple(one for one in instances if one.config and one.config.initial_cluster == own.config.initial_cluster)
 
 
 def format_instance_selector(fleet: Fleet, host: Host) -> str:
