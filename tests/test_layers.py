@@ -102,7 +102,7 @@ def imports_of(module):
 def test_every_package_has_a_layer_and_few_modules_are_loose():
     assert {layer_of(module) for module in MODULES} == set(LAYERS)
     assert {path.stem for path in PACKAGE.glob("*.py")} == {
-        *("__init__", "__main__", "bounds", "errors", "facts", "limits", "model", "tasks")
+        *("__init__", "__main__", "bounds", "errors", "facts", "limits", "model", "next_steps", "tasks")
     }
 
 
