@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from ipaddress import ip_address
 
 from fleetrecover.cluster.members import host_of_url, member_id_of
-from fleetrecover.cluster.symptoms import has_lost_address
+from fleetrecover.cluster.symptoms import has_lost_address, unknown_peer_error
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AWAITS_QUORUM, Container, NodeFacts
@@ -76,7 +77,9 @@ def draft_from_node(node: NodeFacts, cluster: str, *, answering: Collection[str]
             why = _("not among those members, but this cluster's etcd answers there")
             draft = _add_hosts_by_address(draft, named, answering, why)
             draft = _add_candidate_hosts(draft, node, named, _("--initial-cluster of {name}", name=container.name))
-    callers = [(address, address) for address in node.answering_callers]
+    # A monitor connects too, but is not rejected. A firewall or a busy host can hide a real caller's own port.
+    rejected = (node.peer_callers or ()) if unknown_peer_error(node) else ()
+    callers = [(each, each) for each in (*node.answering_callers, *rejected) if not ip_address(each).is_loopback]
     return _add_candidate_hosts(draft, node, callers, _("the connections to etcd's peer port"))
 
 

@@ -108,3 +108,8 @@ def test_a_peer_that_is_not_found_counts_only_for_a_sole_member(line):
 def test_only_answering_callers_are_comments_in_a_new_inventory():
     draft = draft_from_node(alone(**CALLED), "prod")
     assert (len(draft.rows), [row.address for row in draft.candidates]) == (1, [PEER])
+
+
+def test_a_rejected_caller_is_a_comment_of_the_inventory_although_its_port_is_hidden():
+    draft = draft_from_node(alone(symptoms=MISMATCH, peer_callers=(PEER, "127.0.0.1")), "prod")
+    assert [row.address for row in draft.candidates] == [PEER]
