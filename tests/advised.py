@@ -59,6 +59,8 @@ def _in_call(call):
             yield from _in_message(f"`{given.get(field, '')}`")
     elif name in ON_HOST and call.args and _text(call.args[-1]):
         yield _text(call.args[-1])
+    elif name == "CommandForHost":
+        yield _text(call.args[0])
     elif name == "format_etcdctl_line":
         yield from (f"etcdctl {_text(words)}" for words in call.args[2:])
     elif name == "format_kubectl_command":

@@ -41,7 +41,7 @@ def test_a_host_that_refuses_the_connection_is_not_dead_while_it_is_in_the_inven
     try:
         lab.wait_healthy(["etcd1", "etcd2"])
         diagnosed = " ".join(tool.run("diagnose").out.split())
-        assert "--dead" not in diagnosed and "remove etcd3 from the inventory" in diagnosed
+        assert "--dead" not in diagnosed and "from the inventory" not in diagnosed, "its sshd may only be stopped"
         refused = tool.run("recover", "--dead", "etcd3", "--yes", lab.name)
         assert refused.code == 20, refused.err
         assert "remove etcd3 from the inventory" in " ".join(refused.err.split())

@@ -117,7 +117,8 @@ def test_a_slow_step_is_named_and_only_verbose_output_has_its_timeout(step: Any,
     assert told.after(limits.TELL_AFTER) == [f"   … etcd1: {line.partition(',')[0]}"]
     assert out.getvalue() == ""
     events.step_ends(step, StepResult(step.code, "etcd1", 2.5, "done so"))
-    assert out.getvalue() == f"   ✓ etcd1: {line.partition(',')[0]} (2.5 s): done so\n"
+    detail = "" if isinstance(step, Fence) else ": done so"  # a fence's only repeats the run's ID
+    assert out.getvalue() == f"   ✓ etcd1: {line.partition(',')[0]} (2.5 s){detail}\n"
     assert told.waits.list_running_steps() == ()
     events.verbose = True
     events.step_begins(step)

@@ -1,5 +1,7 @@
 """Objects, plans and screens that the tests of `undelete` share."""
 
+import re
+
 from fleetrecover.etcd.protobuf import encode_bytes_field
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete.flow import UndeleteReport
@@ -93,5 +95,5 @@ class Cluster(Story):
         )
 
     def offer(self, *namespaces):
-        lines = [line for line in self.screen(*namespaces).splitlines() if line.startswith("Next:")]
-        return lines[0].split("`")[1].removeprefix("fleetrecover undelete ") if lines else None
+        found = re.search(r"(?m)^Next: bring back .*\n +fleetrecover undelete (.+)$", self.screen(*namespaces))
+        return found[1] if found else None
