@@ -1,12 +1,13 @@
 """How long Kubernetes is without writes after a recovery begins, and what the recovery loses, beside a script.
 
-    python -m benchmarks.kubernetes [--rounds 3] [--etcd 3.5.30] [--moments late early]
+    python -m benchmarks.kubernetes [--rounds 3] [--etcd 3.5.30] [--moments late early] [--against PROGRAM]
 
 The contenders are `fleetrecover recover` and the fastest script of the manual procedure that we could write
-(runbook-kubeadm.sh). Needs root, the lab and an idle machine, and takes about 9 minutes a round, mostly waiting.
+(runbook-kubeadm.sh). With `--against`, that other `fleetrecover` takes part too, in the row `other`. Needs root, the lab and an
+idle machine, and takes about 10 minutes a round, mostly waiting.
 
-The real kubeadm makes two clusters of three nodes, and the contenders swap them after each round. While one recovers, every
-process of the other cluster is stopped. The first node has the API server and survives, as etcd's leader and as a follower in
+The real kubeadm makes a cluster of three nodes for each contender, and they pass them on after each round. While one recovers,
+the other clusters' processes are stopped. The first node has the API server and survives, as etcd's leader and as a follower in
 turn. One client writes keys through it without a pause, and another watches them. After ten seconds every etcd is killed, and
 the other two nodes lose their etcd disks. The recovery begins at one of two moments:
 
@@ -37,6 +38,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from itertools import count, pairwise
 from pathlib import Path
 from typing import Self, TypeVar
@@ -143,15 +145,17 @@ def runbook(scene: Scene) -> None:
     scene.run("bash", str(script), str(config), SURVIVOR, *LOST)
 
 
-def recover(scene: Scene) -> None:
-    """fleetrecover. On a busy machine it may end by reporting a slow disk, which makes the cluster degraded."""
-    command = [*scene.recover_command(), "--yes", scene.lab.name]
-    done = subprocess.run(command, env=scene.environment, capture_output=True, text=True, check=False)
+def recover(scene: Scene, other: str = "") -> None:
+    """This fleetrecover or the `other`. On a busy machine it may report a slow disk, which makes the cluster degraded."""
+    command, environment = [*scene.recover_command(), "--yes", scene.lab.name], scene.environment
+    if other:
+        command[:3], environment["PYTHONPATH"] = [other], ""
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     is_recovered = done.returncode in (0, Verdict.DEGRADED.exit_code)
     scene.require_success(command, 0 if is_recovered else done.returncode, done.stderr + done.stdout)
 
 
-CONTENDERS = {"fleetrecover": recover, "script": runbook}
+CONTENDERS: dict[str, Callable[[Scene], None]] = {"fleetrecover": recover, "script": runbook}
 
 
 def await_whole_cluster(cluster: Cluster, number: int, leader: str) -> None:
@@ -387,18 +391,22 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--etcd", default="3.5.30")
     parser.add_argument("--moments", nargs="+", choices=list(MOMENTS), default=list(MOMENTS))
+    parser.add_argument("--against", metavar="PROGRAM", help="another version of fleetrecover, as a further contender")
     given = parser.parse_args()
+    if given.against:
+        CONTENDERS["other"] = partial(recover, other=given.against)
     os.environ["FLEETRECOVER_LAB_KUBELET"] = str(programs()["kubelet"])
     numbers = count()
     with ExitStack() as stack:
-        clusters = [build_stopped_cluster(f"bench{os.getpid()}{each}", given.etcd, stack) for each in "ab"]
+        names = [f"bench{os.getpid()}{each}" for each in "abc"[: len(CONTENDERS)]]
+        clusters = [build_stopped_cluster(name, given.etcd, stack) for name in names]
         for moment in given.moments:
             taken: dict[str, list[Taken]] = {name: [] for name in CONTENDERS}
             for __ in range(given.rounds):
                 for name, result in MOMENTS[moment](dict(zip(CONTENDERS, clusters, strict=True)), next(numbers)):
                     taken[name].append(result)
                     print(f"{time.strftime('%T')} {moment} {name}: {result}", file=sys.stderr, flush=True)
-                clusters.reverse()
+                clusters.append(clusters.pop(0))
             print(table(moment, taken), flush=True)
 
 
