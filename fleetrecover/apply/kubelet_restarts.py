@@ -15,4 +15,5 @@ class KubeletRestarts:
     restarted: list[str] = field(default_factory=list)
     failed: dict[str, RemoteError] = field(default_factory=dict)
     spared: dict[str, str] = field(default_factory=dict)  # what the operator is told
+    has_waited: bool = False  # whether a kubelet has delayed etcd's pod
     turn: threading.Lock = field(default_factory=threading.Lock)

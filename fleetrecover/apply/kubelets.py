@@ -7,7 +7,7 @@ which may have no other way to stop etcd, every restart takes a `_restart_turn`.
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -26,8 +26,41 @@ from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.language import _
 from fleetrecover.remote import WaitTimeout, probe_hosts, wait_until
 from fleetrecover.runtime import manual, runtime_name_of
+from fleetrecover.util.background import start_in_background
 
 Start = s.StartOriginal | s.PutContainerBack
+
+
+@contextmanager
+def restart_kubelets_meanwhile(driver: Driver, starts: Sequence[s.Step]) -> Iterator[Callable[[], None]]:
+    """While the block runs, restart the kubelets that these starts would wait for, and kill their API servers.
+
+    Yields a function that waits until every host has had its turn. No turn begins after the block has ended.
+    """
+    has_ended = threading.Event()
+
+    def restart_in_turn() -> None:
+        for step in starts:
+            if has_ended.is_set():
+                return
+            try:
+                _restart_kubelet_if_it_will_wait(driver, step)
+            except RemoteError as error:  # the member's start meets the same fault, and decides what follows
+                driver.events.note(error.message)
+
+    try:
+        yield start_in_background(restart_in_turn)
+    finally:
+        has_ended.set()
+
+
+def _restart_kubelet_if_it_will_wait(driver: Driver, step: s.Step) -> None:
+    if not driver.try_run_probe(step.node, kubelet.will_kubelet_wait()) or _has_quorum(driver):
+        return
+    with _restart_turn(driver, step.node) as may_restart:
+        if may_restart:
+            restart = kubelet.restart_kubelet_for_etcd(kills_api_server=True)
+            driver.run_action(step, replace(restart, touches_no_data=True))
 
 
 def hand_to_kubelet(driver: Driver, step: Start) -> None:
@@ -54,15 +87,18 @@ def _start_pod_despite_api_servers(driver: Driver, step: Start) -> None:
         offer = driver.runtime_for(step.node).offer(step.container_id, step.name, timeout)
         return offer is not None and WAITING in driver.run_action_with_retries(step, offer).text.split()
 
-    timeout = limits.NEXT_KUBELET if driver.kubelets.restarted else limits.PROMPT_KUBELET
+    timeout = limits.NEXT_KUBELET if driver.kubelets.has_waited else limits.PROMPT_KUBELET
     if not is_kubelet_waiting(timeout) or not step.ends_api_servers_on:
         return
+    if step.node in driver.kubelets.failed:
+        raise driver.kubelets.failed[step.node]
     with _restart_turn(driver, step.node) as may_restart:
         if not may_restart:
             return
         kills = step.node in step.ends_api_servers_on and not _has_quorum(driver)
         # A host without an API server needs the restart too, because one that is starting keeps an old kubelet waiting.
         driver.run_action(step, kubelet.restart_kubelet_for_etcd(kills_api_server=kills))
+    driver.kubelets.has_waited = True
     # Through a load balancer, a kubelet may wait for another host's API server. Beside a restarted kubelet, that is a new one.
     others = [host for host in step.ends_api_servers_on if host not in driver.kubelets.restarted]
     if not is_kubelet_waiting() or not others:
@@ -81,8 +117,13 @@ def _start_pod_despite_api_servers(driver: Driver, step: Start) -> None:
 def _has_quorum(driver: Driver) -> bool:
     """Return whether any member serves at this moment. Members start in turn, so a quorum can return within a stage."""
     hosts = [node.host for node in driver.survey.nodes if node.is_accessible and driver.can_query_etcd(node.name)]
-    answers = probe_hosts(hosts, lambda host: answers_linearizable_read(driver, host.name, timeout=limits.STATUS_SOON))
-    return any(answer is True for answer in answers.values())
+    return any(answer is True for answer in probe_hosts(hosts, lambda host: _serves(driver, host.name)).values())
+
+
+def _serves(driver: Driver, node: str) -> bool:
+    # The read waits for an election, which only an etcd that runs can finish.
+    status = driver.try_run_probe(node, driver.etcdctl_for(node).query_status(limits.STATUS_SOON))
+    return status is not None and answers_linearizable_read(driver, node, timeout=limits.STATUS_SOON)
 
 
 def await_etcd_pod(driver: Driver, step: s.AwaitPod) -> None:

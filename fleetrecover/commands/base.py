@@ -70,6 +70,8 @@ class Action:
     if the command is displayed that way already.
 
     `awaits_kubelet` means that it prints WAITING if the kubelet has not started etcd's pod. The driver then takes over the wait.
+
+    `touches_no_data` means that it may run beside another Action on its node.
     """
 
     command: Command
@@ -78,6 +80,7 @@ class Action:
     _: KW_ONLY
     outline: tuple[str, ...] | None = None
     awaits_kubelet: bool = False
+    touches_no_data: bool = False
 
     @classmethod
     def from_lines(
@@ -114,6 +117,9 @@ class Action:
         """
         held = f"holder=; {{ read -r holder <{quote(f'{lock_dir}/token')}; }} 2>/dev/null || true"
         mine = f'{held}; [ "$holder" = {quote(token)} ] || '
+        if self.touches_no_data:
+            script = f"{mine}exit {LOST_HOLD}\n{self.command.script}"
+            return replace(self.command, script=script, shown=self.command.display_text)
         name, limit = self.command.name, self.command.timeout
         script = "\n".join(
             [

@@ -7,7 +7,14 @@ from dataclasses import dataclass
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.kubernetes import API_SERVER
-from fleetrecover.commands.pod_scripts import DIRECTORIES, ENGINE, KUBELET_CHANGE, KUBELET_UNIT, STATIC_CONTAINERS
+from fleetrecover.commands.pod_scripts import (
+    DIRECTORIES,
+    DOCKER,
+    ENGINE,
+    KUBELET_CHANGE,
+    KUBELET_UNIT,
+    STATIC_CONTAINERS,
+)
 from fleetrecover.commands.shell import quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -71,6 +78,16 @@ static_ids {quote(name)}
 
     shown = f"list the containers of the static pod {name}"
     return Probe(Command("pod-containers", script, timeout=limits.LISTING, shown=shown, most=bounds.API_SERVER), parse)
+
+
+def will_kubelet_wait() -> Probe[bool]:
+    """Read whether a kubelet that is not on Docker runs beside the container of its API server."""
+    script = f"""{_FUNCTIONS}[ "$engine" != {DOCKER} ] && kubelet_runs && engine_responds || exit 0
+static_pids {API_SERVER}
+"""
+    shown = f"find the running container of the static pod {API_SERVER}"
+    command = Command("kubelet-waits", script, timeout=limits.LISTING, shown=shown, most=bounds.API_SERVER)
+    return Probe(command, lambda result: bool(result.text.strip()))
 
 
 def restart_running_kubelet() -> Action:

@@ -30,10 +30,16 @@ def with_api_servers_to_end(survey: Survey, stages: Sequence[Stage | None]) -> l
     return marked
 
 
+def select_starts_beside_api_servers(stages: Sequence[Stage]) -> list[Step]:
+    """Return the steps that start a member without quorum on a host with an API server."""
+    starts = [step for stage in stages for step in stage.steps if isinstance(step, StartOriginal)]
+    return [step for step in starts if step.node in step.ends_api_servers_on]
+
+
 def api_server_end_notes(stages: Sequence[Stage]) -> list[str]:
     """Return the plan's note for the steps that `with_api_servers_to_end` has marked; none if there is no such step."""
     if any(isinstance(step, StartOriginal) and step.ends_api_servers_on for stage in stages for step in stage.steps):
-        return [_("if etcd does not start at once, kube-apiserver and the kubelet are restarted")]
+        return [_("if they would delay etcd, kube-apiserver and the kubelet are restarted")]
     return []
 
 

@@ -1,5 +1,6 @@
 """A kubelet is restarted only if it should come back, and an API server is killed only while etcd has no quorum."""
 
+import threading
 from dataclasses import replace
 from unittest import mock
 
@@ -8,7 +9,7 @@ import pytest
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import UNDO
-from fleetrecover.apply.kubelets import start_dependents
+from fleetrecover.apply.kubelets import restart_kubelets_meanwhile, start_dependents
 from fleetrecover.commands.codes import KUBELET_LOST
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed
@@ -19,6 +20,7 @@ from tests.planning.builders import stopped_survey
 HOSTS = ("n1", "n2", "n3")
 PATHS = RunPaths("/d.keep", "r1")
 WAITS = {"offer-manifest": "waiting"}
+WILL_WAIT = {"kubelet-waits": "4242\n"}
 CHANGED = {"kubelet-change": "newer /etc/default/kubelet\n"}
 LOST = {"restart-kubelet": failed(KUBELET_LOST, "the kubelet has exited after its restart; it last logged: bad flag")}
 
@@ -48,10 +50,17 @@ class Run:
 
     def start(self, host, servers=HOSTS):
         step = s.StartOriginal(host, PATHS, "/d", "id", "etcd", "always", waits_for="nothing")
-        with mock.patch(
-            "fleetrecover.apply.kubelets.answers_linearizable_read", lambda _, node, **__: node in self.serving
-        ):
+        with self._answering():
             self.driver.call_step_handler(replace(step, ends_api_servers_on=servers))
+
+    def test_copy(self):
+        """Give every kubelet its turn, as a rebuild does while it tests the copy."""
+        starts = [s.StartOriginal(host, PATHS, "/d", "id", "etcd", "always") for host in HOSTS]
+        with self._answering(), restart_kubelets_meanwhile(self.driver, starts) as await_restarts:
+            await_restarts()
+
+    def _answering(self):
+        return mock.patch("fleetrecover.apply.kubelets._serves", lambda _, node: node in self.serving)
 
     def hosts_sent(self, words):
         return [each.host for each in self.transport.asked if words in each.command.display_text]
@@ -99,6 +108,51 @@ def test_a_back_off_is_waited_out_unless_a_restart_ends_it(change, restarted):
     with pytest.raises(WaitTimeout, match="the kubelet to start etcd"):
         run.start("n1", servers=())
     assert (run.restarted, run.now > limits.KUBELET_BACK_OFF) == (restarted, not restarted)
+
+
+@pytest.mark.parametrize(
+    ("second", "serving", "restarted"),
+    [
+        (WILL_WAIT, set(), ["n1", "n2", "n3"]),
+        (WILL_WAIT, {"n3"}, []),
+        ({}, set(), ["n1", "n3"]),
+        ({"kubelet-waits": failed(1, "no answer")}, set(), ["n1", "n3"]),
+        (WILL_WAIT | CHANGED, set(), ["n1", "n3"]),
+        (WILL_WAIT | LOST, set(), ["n1", "n2"]),
+    ],
+)
+def test_while_the_copy_is_tested_only_kubelets_that_will_wait_and_come_back_are_restarted(second, serving, restarted):
+    run = Run(n1=WILL_WAIT, n2=second, n3=WILL_WAIT)
+    run.serving = serving
+    run.test_copy()
+    assert run.restarted == run.killed == restarted
+
+
+def test_a_kubelet_that_was_restarted_beforehand_gets_the_whole_time_to_start_etcd():
+    run = Run(n1=WILL_WAIT)
+    run.test_copy()
+    run.start("n1")
+    [offer] = [each.command.script for each in run.transport.asked if each.name == "offer-manifest"]
+    assert f"then patience={limits.PROMPT_KUBELET};" in offer and run.restarted == ["n1"]
+
+
+def test_a_kubelet_that_was_lost_beforehand_is_the_error_of_its_members_start():
+    run = Run(n1=WILL_WAIT | WAITS | LOST)
+    run.test_copy()
+    with pytest.raises(CommandFailed, match="bad flag"):
+        run.start("n1")
+    assert run.restarted == ["n1"]
+
+
+def test_no_kubelet_is_restarted_once_the_stages_have_ended():
+    has_ended = threading.Event()
+    run = Run(n1=WILL_WAIT | {"restart-kubelet": lambda *_: has_ended.wait() and b""}, n2=WILL_WAIT)
+    starts = [s.StartOriginal(host, PATHS, "/d", "id", "etcd", "always") for host in HOSTS]
+    with restart_kubelets_meanwhile(run.driver, starts) as await_restarts:
+        pass
+    has_ended.set()
+    await_restarts()
+    assert "n2" not in run.restarted
 
 
 def test_a_start_among_batched_steps_gets_the_same_help():

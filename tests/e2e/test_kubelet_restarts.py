@@ -124,3 +124,21 @@ def test_a_lost_kubelet_is_the_cause_of_a_restore_without_quorum(kubeadm):
     ran = restore(lab, tool)
     screen = " ".join((ran.err + ran.out).split())
     assert ran.code == 21 and "etcd keeps exiting" not in screen and "systemctl start kubelet" in screen
+
+
+def test_a_rebuild_restarts_before_the_start_only_the_unchanged_kubelets_whose_api_server_runs(kubeadm):
+    lab, tool = kubeadm(3)
+    lab.client().fill("/k/", 50)
+    lab.write("etcd2", "/etc/systemd/system/kubelet.service.d/new.conf", b"[Service]\nEnvironment=A=1\n")
+    lab.shell("etcd3", f"mv {MANIFESTS}/kube-apiserver.yaml /root/")
+    wait_until(lambda: not api_servers(lab, "etcd3"), "the API server to stop")
+    for host in ("etcd2", "etcd3"):
+        lab.wipe(host)
+    before = {host.name: lab.shell(host.name, KUBELET_PID) for host in lab.hosts}
+    spared = api_servers(lab, "etcd2")
+
+    ran = tool.run("recover", "--yes", lab.name, timeout=900)
+    print(ran.err, ran.out)
+    assert ran.code == 0 and "earlier fleetrecover command" not in ran.err
+    assert [host for host, pid in before.items() if lab.shell(host, KUBELET_PID) != pid] == ["etcd1"]
+    assert api_servers(lab, "etcd2") == spared and lab.client().count("/k/") == 50

@@ -282,6 +282,7 @@ def _probes() -> Iterator[Made]:
     yield "start_delayed", kubernetes.restart_delayed_containers(kubernetes.COMPONENTS)
     yield "kubelet_change", kubelet.read_kubelet_change()
     yield "pod_containers", kubelet.list_pod_containers(kubernetes.API_SERVER)
+    yield "kubelet_waits", kubelet.will_kubelet_wait()
     yield "restart_kubelet", kubelet.restart_running_kubelet()
     yield "restart_kubelet for etcd", kubelet.restart_kubelet_for_etcd(kills_api_server=True)
     yield "end_api_server", kubelet.kill_api_server()

@@ -9,6 +9,7 @@ from functools import partial
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.driver import Driver, build_stage_failure_error
 from fleetrecover.apply.handlers import RECOVER
+from fleetrecover.apply.kubelets import restart_kubelets_meanwhile
 from fleetrecover.apply.membership import remove_failed_learner
 from fleetrecover.apply.start import failed_on_recreated_containers
 from fleetrecover.checks.kubernetes import with_kubernetes_health
@@ -67,6 +68,7 @@ from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.next_steps import Advice, as_advice
 from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, writable_members
+from fleetrecover.planning.kubelets import select_starts_beside_api_servers
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.agreement import (
     require_plan_still_holds,
@@ -371,22 +373,31 @@ class RecoveryRun:
     def run_stages(self, driver: Driver, plan: Plan) -> None:
         """Run the stages in order. A host that has failed is left alone, and the others continue."""
         self._control_plane.add_plan(driver.survey, plan)
-        for planned in plan.stages:
-            stage = self.stage_without_failed_hosts(planned)
-            if stage is not None and stage.name == StageName.PREPARE and plan.remedy is Remedy.REPAIR:
-                stage = self._fence_empty_side(driver, stage, plan)
-            if stage is None:
-                continue
-            if self.failures and any(isinstance(step, AddMember) for step in stage.steps):
-                self._require_healthy_voters(stage)
-            failed = driver.run_stage(stage)
-            self.failures.update(failed)
-            if failed:
-                remove_failed_learner(driver, stage)
-            if self.writable is None and "writable" in driver.moments:
-                self.writable = driver.moments["writable"]
-                # Kubernetes starts while the run goes on. The other hosts follow at its end, when their members serve.
-                self._control_plane.start_delayed(_list_first_serving_hosts(plan, stage) - self.failures.keys())
+        # Only a rebuild has a copy to test meanwhile. Before its fence, the plan could still change.
+        is_fenced_rebuild = plan.remedy is Remedy.RESET and plan.find_stage(StageName.FENCE) is None
+        starts = select_starts_beside_api_servers(plan.stages) if is_fenced_rebuild and not self.options.undoes else []
+        with restart_kubelets_meanwhile(driver, starts) as await_restarts:
+            for planned in plan.stages:
+                if any(step in starts for step in planned.steps):
+                    await_restarts()
+                self._run_stage(driver, plan, planned)
+
+    def _run_stage(self, driver: Driver, plan: Plan, planned: Stage) -> None:
+        stage = self.stage_without_failed_hosts(planned)
+        if stage is not None and stage.name == StageName.PREPARE and plan.remedy is Remedy.REPAIR:
+            stage = self._fence_empty_side(driver, stage, plan)
+        if stage is None:
+            return
+        if self.failures and any(isinstance(step, AddMember) for step in stage.steps):
+            self._require_healthy_voters(stage)
+        failed = driver.run_stage(stage)
+        self.failures.update(failed)
+        if failed:
+            remove_failed_learner(driver, stage)
+        if self.writable is None and "writable" in driver.moments:
+            self.writable = driver.moments["writable"]
+            # Kubernetes starts while the run goes on. The other hosts follow at its end, when their members serve.
+            self._control_plane.start_delayed(_list_first_serving_hosts(plan, stage) - self.failures.keys())
 
     def _fence_empty_side(self, driver: Driver, stage: Stage, plan: Plan) -> Stage | None:
         """Stop a side that a repair gives up as empty, and read it again. Return the rest of the stage.

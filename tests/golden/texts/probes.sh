@@ -258,6 +258,39 @@ engine_responds || exit 1
 static_ids kube-apiserver
 [ -z "$(static_pids kube-apiserver)" ] || echo running
 
+=== kubelet_waits
+kubelet-waits: at most 40.0 s, 65536 bytes, exit codes 0
+shown: find the running container of the static pod kube-apiserver
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
+crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
+}
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
+}
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
+}
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_pod etcd cri inspect
+}
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_pod etcd docker inspect
+}
+FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+… pod-engine.sh
+FR_STAYS_UP=2 FR_LOST=81
+… kubelet.sh
+… static-containers.sh
+[ "$engine" != Docker ] && kubelet_runs && engine_responds || exit 0
+static_pids kube-apiserver
+
 === restart_kubelet
 restart-kubelet: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
