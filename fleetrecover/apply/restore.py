@@ -41,7 +41,8 @@ def send_snapshot(
 def trial_boot_snapshot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
     """Restore into a scratch directory, boot it without a network, and record its revision and hash in trial.json."""
     remove_run_instance(driver, step, step.container)
-    driver.run_action(step, remove_run_subdirs(step.paths, "trial", "trial.partial"))
+    # Data that was staged here while another host had the trial is made again afterwards, so that the trial has its room.
+    driver.run_action(step, remove_run_subdirs(step.paths, "trial", "trial.partial", "restored"))
     driver.run_action(step, step.restore_action(driver.runtime_for(step.node)))
 
     def boot() -> None:

@@ -145,7 +145,7 @@ def test_a_foreign_too_new_or_unusable_snapshot_is_refused(fleet: Fleet, tmp_pat
     (tmp_path / "bad").write_bytes(broken_inside(plain))
     ran = attempt(str(tmp_path / "bad"))
     assert ran.code == 21, ran.err
-    assert "Test the snapshot" in ran.err
+    assert "and test it on" in ran.err
     assert "restore another one" in ran.err
     assert "The cluster is available: " in ran.err
     containers = lab.shell("etcd1", "docker ps -a --format '{{.Names}} {{.State}}' | grep -v ^k8s_").splitlines()

@@ -49,7 +49,10 @@ class RestoreFleet(UndoFleet):
                 yield lambda: self.mark(name, note=step.note)
             case s.SendSnapshot():
                 yield lambda: self.part(name, "snapshot.db")
-            case s.TrialBoot() | s.BeginStop():
+            case s.TrialBoot():
+                yield lambda: self.part(name, remove="restored")
+                yield lambda: self.mark(name, trial={})
+            case s.BeginStop():
                 yield lambda: None
             case s.RestoreData() | s.RestoreAndBump():
                 yield lambda: self.part(name, "restored")

@@ -97,7 +97,7 @@ class Kept:
     undoing: bool = False
     undo_raises: bool | None = None
     note: Mapping[str, Any] | None = None  # restore.json
-    files: frozenset[str] = frozenset()  # of a restore: "snapshot.db" and "adopted"
+    files: frozenset[str] = frozenset()  # of a restore: "snapshot.db", "trial.json" and "adopted"
     restored: Disk | None = None
     stopped: tuple[str, ...] = ()
 

@@ -31,7 +31,8 @@ def state_of(host: Host, run: str) -> RestoreState:
     if record is None:
         return RestoreState()
     parts = record.files | ({"original"} & record.parts.keys()) | ({"restored"} if record.restored else set())
-    return RestoreState(record.note, frozenset(parts), record.stopped)
+    trial = {} if "trial.json" in parts else None
+    return RestoreState(record.note, frozenset(parts - {"trial.json"}), record.stopped, trial)
 
 
 def _read_states(planner: Any, survey: Survey, run: str) -> dict[str, RestoreState]:
@@ -91,8 +92,10 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield lambda: setattr(record, "files", record.files | {"snapshot.db"})
         case s.TrialBoot():
             yield partial(_drop_ours, world, host, run, Role.ISOLATED)
+            yield partial(setattr, record, "restored", None)
             yield boot_trial
             yield partial(_drop_ours, world, host, run, Role.ISOLATED)
+            yield lambda: setattr(record, "files", record.files | {"trial.json"})
         case s.RestoreData():
             yield lambda: setattr(record, "restored", record.restored or _restored(world.snapshot, step))
         case s.InstallRestored():

@@ -349,6 +349,10 @@ class RestoreRun:
         try:
             failed = driver.run_stage(stage)
         except StoppedPartWay as error:
+            if planned.name == s.StageName.PROVE and plan.prover in error.failures:
+                # A bad snapshot fails on the other hosts too, but only the trial's error has the advice for that.
+                cause = build_stage_failure_error(stage, error.failures[plan.prover])
+                raise cause.record_failures(error.failures, undoable=True) from error
             if not self._try_leave_out_failed_hosts(driver.survey, plan, stage, error.failures):
                 raise
             # The other lanes have ended, but the hosts of one lane come in turn.
@@ -380,7 +384,7 @@ class RestoreRun:
     ) -> bool:
         """Leave out the hosts that have failed in a stage, and return whether that was safe."""
         is_untested = plan.find_stage(s.StageName.PROVE) is not None and s.StageName.PROVE not in self._done
-        if stage.name == s.StageName.PROVE:  # its other lanes only copy the snapshot
+        if stage.name == s.StageName.PROVE:
             is_untested = plan.prover in failures
         # Until the snapshot is tested nothing is stopped, and the fault may be the snapshot's.
         if not failures or is_untested or stage.name in (s.StageName.OPEN, s.StageName.HOLD, s.StageName.RECORD):

@@ -77,7 +77,9 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     members = {name for name, __ in cluster}
     specs = {node.name: member_definition(ctx, job, node) for node in targets}
     bump = choose_restore_bump(ctx, job)
-    trial_node = min(targets, key=lambda node: _what_trial_lacks(ctx, job, node))
+    trial_node = min(
+        targets, key=lambda node: (_what_trial_lacks(ctx, job, node), job.restore_state_of(node).is_staged)
+    )
     stages = _build_restore_stages(ctx, job, targets, specs=specs, cluster=cluster, bump=bump, trial_node=trial_node)
     closing = build_stage(
         "finish",
@@ -132,8 +134,17 @@ def _build_restore_stages(
     patched = bool(note.get("patched"))
     ready = all(job.restore_state_of(n).is_installed or job.restore_state_of(n).is_staged for n in targets)
     hosts = [node.name for node in targets]
-    tested_on = None if ready or has_restore_moved_data(job.inputs) else trial_node
-    early = [] if tested_on is None else _nodes_supplied_during_trial(job, targets, trial_node)
+    # The other hosts stage their data during the trial, so only its record shows that it has passed.
+    is_tested = any(state.trial is not None for state in job.inputs.states.values())
+    tested_on = None if (ready and is_tested) or has_restore_moved_data(job.inputs) else trial_node
+    early = [] if tested_on is None else _nodes_restored_during_trial(job, targets, trial_node)
+
+    def stage_data(node: NodeFacts, source: NodeFacts | None) -> list[Step]:
+        return _stage_restored_data_steps(
+            ctx, job, node, specs[node.name][0], cluster, bump, patched=patched, tested_on=source
+        )
+
+    beside_trial = [stage_data(node, None) for node in early]
     switching = [_swap_in_restored_data_steps(ctx, job, node) for node in targets]
     switching += plan_left_out_backups(ctx).values()
     nodes = [*targets, *nodes_stopped_not_restored(ctx, targets)]
@@ -147,24 +158,13 @@ def _build_restore_stages(
         ),
         None
         if tested_on is None
-        else _trial_boot_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0, early),
+        else _trial_boot_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0, beside_trial),
         build_stage(
             StageName.PREPARE,
-            _("Restore the snapshot next to the old data"),
-            [
-                _stage_restored_data_steps(
-                    ctx,
-                    job,
-                    node,
-                    specs[node.name][0],
-                    cluster,
-                    bump,
-                    patched=patched,
-                    tested_on=tested_on,
-                    has_snapshot=node is tested_on or node in early,
-                )
-                for node in targets
-            ],
+            _("Restore the snapshot on {node}", node=trial_node.name)
+            if early
+            else _("Restore the snapshot next to the old data"),
+            [stage_data(node, tested_on) for node in targets if node not in early],
             hosts,
         ),
     ]
@@ -285,20 +285,23 @@ def _choose_snapshot_source(
     return None
 
 
-def _nodes_supplied_during_trial(
+def _nodes_restored_during_trial(
     job: RestoreJob, targets: Sequence[NodeFacts], tested_on: NodeFacts
 ) -> list[NodeFacts]:
-    """Return the other nodes that get the snapshot while it is tested. A file from the workstation goes to one node first."""
+    """Return the nodes that restore the snapshot while it is tested. A large file from the workstation goes to one node first.
+
+    The node of the trial follows it, so that it needs no room for both copies.
+    """
     chosen = job.inputs.chosen
-    if chosen.size < BULK or tested_on.name not in chosen.holders:
+    if chosen.size >= BULK and tested_on.name not in chosen.holders:
         return []
-    return [node for node in targets if node is not tested_on and not job.restore_state_of(node).is_staged]
+    return [node for node in targets if node is not tested_on]
 
 
 def _trial_boot_stage(
-    ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int, others: Sequence[NodeFacts]
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int, others: Sequence[list[Step]]
 ) -> Stage | None:
-    """Restore the snapshot on one node and boot it in isolation, while the `others` get it too.
+    """Restore the snapshot on one node and boot it in isolation, beside the lanes of the `others`.
 
     `patch` is the bump to try on it, if it needs a patch.
     """
@@ -316,10 +319,12 @@ def _trial_boot_stage(
         environment=environment,
         bump=patch,
     )
-    title = _("Test the snapshot on {node}", node=node.name)
-    lanes: list[list[Step]] = [[_send_snapshot_step(ctx, job, each, None)] for each in (node, *others)]
-    lanes[0].append(trial)
-    return build_stage(StageName.PROVE, title, lanes, [each.name for each in (node, *others)])
+    if any(others):
+        title = _("Restore the snapshot, and test it on {node}", node=node.name)
+    else:
+        title = _("Test the snapshot on {node}", node=node.name)
+    lanes = [[_send_snapshot_step(ctx, job, node, None), trial], *others]
+    return build_stage(StageName.PROVE, title, lanes, [step.node for lane in lanes for step in lane])
 
 
 def _stage_restored_data_steps(
@@ -332,11 +337,10 @@ def _stage_restored_data_steps(
     *,
     patched: bool,
     tested_on: NodeFacts | None,
-    has_snapshot: bool,
 ) -> list[Step]:
-    """Restore the snapshot beside the node's data, unless that is done."""
+    """Restore the snapshot beside the node's data, unless that is done. The trial on `tested_on` has run by then."""
     state = job.restore_state_of(node)
-    if state.is_installed or state.is_staged:
+    if state.is_installed or (state.is_staged and node is not tested_on):
         return []
     config = ctx.runtime(node).config(spec)
     identity = RestoredIdentity(config.name, config.advertise_peer_urls, cluster, job.token)
@@ -351,7 +355,7 @@ def _stage_restored_data_steps(
         steps.append(
             EnsureImage(*ctx.step_location(node), image=spec.image, image_id=image_source[1], source=image_source[0])
         )
-    if not has_snapshot:
+    if node is not tested_on:
         steps.append(_send_snapshot_step(ctx, job, node, tested_on))
     tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
     restore = RestoreAndBump if patched else RestoreData

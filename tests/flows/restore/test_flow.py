@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import signal
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -127,6 +128,18 @@ def test_snapshots_are_marked_once_the_old_cluster_is_stopped(monkeypatch) -> No
     applier: Any = Recorder()
     working(then).run_stages(applier, then, held)
     assert applier.stages.index("fence") < applier.stages.index("mark") < applier.stages.index("switch")
+
+
+def test_a_snapshot_that_fails_on_every_host_ends_with_the_trials_advice() -> None:
+    plan = plan_restore(stopped_survey())
+    failures = {
+        "n2": CommandFailed("n2", "bad page", exit_code=1),
+        "n1": CommandFailed("n1", "bad page", exit_code=1, hint="restore another one"),
+    }
+    driver = mock.Mock(**{"run_stage.side_effect": StoppedPartWay("n2: bad page").record_failures(failures)})
+    with pytest.raises(StoppedPartWay, match="n1: bad page") as stopped:
+        working(plan)._run_stage(driver, plan, plan.find_stage("prove"))
+    assert "restore another one" in stopped.value.hint
 
 
 @pytest.mark.parametrize(("failed", "left_out"), [("n1", []), ("n2", ["n2"])])

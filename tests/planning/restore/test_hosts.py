@@ -120,15 +120,22 @@ def test_a_resumed_restore_plans_only_the_steps_that_a_host_lacks(
 
 
 @pytest.mark.parametrize(
-    ("parts", "proves"), [((), True), (("restored",), False), (("original",), False), (("original", "restored"), False)]
+    ("parts", "trial", "proves"),
+    [
+        ((), {}, True),
+        (("restored",), {}, False),
+        (("restored",), None, True),
+        (("original",), None, False),
+        (("original", "restored"), None, False),
+    ],
 )
-def test_the_trial_boot_is_skipped_once_data_is_staged_everywhere_or_was_moved(
-    parts: tuple[str, ...], proves: bool
-) -> None:
-    assert (
-        plan_restore(begun(), states={name: restore_state(*parts) for name in ("n1", "n2")}).find_stage("prove")
-        is not None
-    ) is proves
+def test_the_trial_boot_is_skipped_once_it_has_passed_and_data_is_staged_everywhere_or_was_moved(parts, trial, proves):
+    """The host on which the trial has failed may be dead by now, while the others have staged their data."""
+    states = {"n1": restore_state(*parts), "n2": replace(restore_state(*parts), trial=trial)}
+    plan = plan_restore(begun(), states=states)
+    assert (plan.find_stage("prove") is not None) is proves
+    if proves:  # it has removed the staged data, to have its room
+        assert [(step.node, step.code) for step in plan.find_stage("prepare").steps] == [("n1", "RestoreData")]
 
 
 def test_a_host_that_is_only_fenced_is_recorded_once() -> None:

@@ -68,7 +68,7 @@ def test_a_restore_verifies_and_stages_the_snapshot_before_it_fences_and_switche
 
 def test_every_member_gets_the_same_token_and_initial_cluster() -> None:
     plan = plan_restore(FakeFleet.broken(3).survey())
-    found = [step for step in plan.steps if isinstance(step, s.RestoreData)]
+    found = sorted((step for step in plan.steps if isinstance(step, s.RestoreData)), key=lambda step: step.node)
     assert len({(step.identity.token, step.identity.cluster) for step in found}) == 1
     assert [step.identity.name for step in found] == ["etcd-n1", "etcd-n2", "etcd-n3"]
     assert all(step.identity.peer_urls == (f"https://10.0.0.{n}:2380",) for n, step in enumerate(found, 1))

@@ -109,4 +109,4 @@ def test_only_a_snapshot_on_a_node_is_passed_on_while_it_is_tested(holders, duri
     chosen = replace(SNAPSHOT, size=100 * MB, packed=PackedDatabase(path="/a.zip", length=MB), holders=holders)
     steps = plan_restore(with_etcd_states("exited", "exited", "exited"), chosen=chosen).find_stage("prove").steps
     assert [step.node for step in steps if isinstance(step, s.SendSnapshot)] == during_the_trial
-    assert not any(isinstance(step, s.RestoreData | s.RestoreAndBump) for step in steps)
+    assert [step.node for step in steps if isinstance(step, s.RestoreData | s.RestoreAndBump)] == during_the_trial[1:]
