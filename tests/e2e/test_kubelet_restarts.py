@@ -1,5 +1,6 @@
 """Which kubelets a run restarts, and which API servers it kills. The kubelet is the mock, and an API server only sleeps."""
 
+import json
 import os
 
 import pytest
@@ -126,19 +127,22 @@ def test_a_lost_kubelet_is_the_cause_of_a_restore_without_quorum(kubeadm):
     assert ran.code == 21 and "etcd keeps exiting" not in screen and "systemctl start kubelet" in screen
 
 
-def test_a_rebuild_restarts_before_the_start_only_the_unchanged_kubelets_whose_api_server_runs(kubeadm):
+@pytest.mark.parametrize("has_changed", [False, True])
+def test_a_rebuild_restarts_an_unchanged_kubelet_before_it_starts_etcd(kubeadm, tmp_path, has_changed):
     lab, tool = kubeadm(3)
     lab.client().fill("/k/", 50)
-    lab.write("etcd2", "/etc/systemd/system/kubelet.service.d/new.conf", b"[Service]\nEnvironment=A=1\n")
-    lab.shell("etcd3", f"mv {MANIFESTS}/kube-apiserver.yaml /root/")
-    wait_until(lambda: not api_servers(lab, "etcd3"), "the API server to stop")
+    if has_changed:
+        lab.write("etcd1", "/etc/systemd/system/kubelet.service.d/new.conf", b"[Service]\nEnvironment=A=1\n")
     for host in ("etcd2", "etcd3"):
+        lab.shell(host, "systemctl stop kubelet")
         lab.wipe(host)
-    before = {host.name: lab.shell(host.name, KUBELET_PID) for host in lab.hosts}
-    spared = api_servers(lab, "etcd2")
+    wait_until(lambda: "quorum-lost" in tool.run("diagnose").out, "the survivor to lose its leader")
+    kubelet = lab.shell("etcd1", KUBELET_PID)
 
     ran = tool.run("recover", "--yes", lab.name, timeout=900)
     print(ran.err, ran.out)
-    assert ran.code == 0 and "earlier fleetrecover command" not in ran.err
-    assert [host for host, pid in before.items() if lab.shell(host, KUBELET_PID) != pid] == ["etcd1"]
-    assert api_servers(lab, "etcd2") == spared and lab.client().count("/k/") == 50
+    assert ran.code == 0 and lab.client().count("/k/") == 50 and "earlier fleetrecover command" not in ran.err
+    assert (lab.shell("etcd1", KUBELET_PID) == kubelet) is has_changed
+    entries = map(json.loads, max((tmp_path / "state").rglob("r*.jsonl")).read_text().splitlines())
+    names = [entry["name"] for entry in entries if entry["event"] in ("stage", "command")]
+    assert names[: names.index("start")].count("restart-kubelet") == (0 if has_changed else 1)
