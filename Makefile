@@ -111,10 +111,10 @@ docs: $(READY) .venv-docs/.ready  ## the site, in English and Chinese: site/inde
 	@NO_MKDOCS_2_WARNING=1 .venv-docs/bin/mkdocs build --strict --quiet
 	@echo "site/index.html"
 
-.venv-docs/.ready: docs/requirements.txt
-	@python3 -m venv .venv-docs
+.venv-docs/.ready: docs/requirements.txt | $(READY)
+	@$(BIN)/python -m venv --clear .venv-docs
 	@.venv-docs/bin/pip install -q -r docs/requirements.txt
 	@touch $@
 
 clean:  ## remove the virtual environment and what tools left
-	rm -rf $(VENV) .venv-docs site out/pages .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf $(VENV) .venv-python .venv-docs site out/pages .pytest_cache .mypy_cache .ruff_cache .hypothesis

@@ -1,5 +1,5 @@
 # Checks the clusters of one zone every quarter of an hour; read only. One such job a zone, each with inventories of its own.
-# Set the image to yours: fleetrecover's wheel on any Python of at least 3.11. What is found is the pod's log, one JSON document;
+# Set the image to yours: fleetrecover's wheel on any Python of at least 3.15. What is found is the pod's log, one JSON document;
 # a job that has failed (kube_job_failed) is a cluster that is not well.
 #   kubectl create secret generic fleetrecover-ssh --from-file=id_ed25519 --from-file=known_hosts
 #   kubectl create configmap fleetrecover-estate --from-file=estate/    # *.toml with key = "/ssh/id_ed25519", known_hosts = "/ssh/known_hosts"

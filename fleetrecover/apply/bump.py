@@ -300,7 +300,7 @@ def _await_log_applied(driver: Driver, step: s.BumpSeed) -> None:
             if reader.read(snapshots) > step.end.index:
                 return True
             state = reader.read(instance)
-        except (Unreachable, OutcomeUnknown, FormatError):
+        except Unreachable, OutcomeUnknown, FormatError:
             return False
         if state is not None and state.has_exited:
             raise _build_bump_error(

@@ -303,7 +303,7 @@ class Driver:
         """Run one probe; return None if it fails or its output cannot be parsed."""
         try:
             return self.reader(node, waits=False).read(probe)
-        except (FormatError, RemoteError):
+        except FormatError, RemoteError:
             return None
 
     def etcdctl_for(self, name: str) -> Etcdctl:
@@ -341,7 +341,7 @@ class Driver:
         """Return the member list. Fall back to the leader's WAL, because adding a voter can cost the cluster its quorum."""
         try:
             return self.query_members(leader)
-        except (FormatError, RemoteError):
+        except FormatError, RemoteError:
             facts = self.survey.node(leader)
             if facts.data is None:
                 raise

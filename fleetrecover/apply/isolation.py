@@ -46,7 +46,7 @@ def build_isolated_health_poll(
                     exit_code=1,
                 )
             return reader if reader.read(healthy) else None
-        except (Unreachable, OutcomeUnknown, FormatError):
+        except Unreachable, OutcomeUnknown, FormatError:
             return None
 
     return poll_health

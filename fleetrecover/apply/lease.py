@@ -62,7 +62,7 @@ def read_process_start_time(pid: int) -> str:
     """Return the start time of a process (field 22 of /proc/PID/stat, in clock ticks), or "" if it does not exist."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split()[19]
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return ""
 
 
@@ -389,7 +389,7 @@ class NodeLease:
         """
         try:
             [result] = self.transport.batch(host, [action.command])
-        except (RemoteError, OutcomeUnknown):
+        except RemoteError, OutcomeUnknown:
             return False
         return result.ok
 

@@ -379,7 +379,7 @@ def is_member_in_own_wal(driver: Driver, step: s.Join, joining_member: Member) -
     reader, member = driver.reader(step.node, waits=False), f"{step.data}/member"
     try:
         log = read_remote_log(reader, reader.read(probes.list_member_files(member, step.paths.wal)))
-    except (FormatError, RemoteError):
+    except FormatError, RemoteError:
         return False
     return log.node_id == joining_member.id and joining_member.id in {
         each.id for each in log.configuration_at_end.members

@@ -26,7 +26,7 @@ def answers_linearizable_read(driver: Driver, node: str, *, timeout: int = limit
     try:
         reader.prefetch([status, ctl.query_health().only_after_success()])
         return reader.read(status).leader != 0 and reader.read(ctl.query_health())
-    except (FormatError, RemoteError):
+    except FormatError, RemoteError:
         return False
 
 

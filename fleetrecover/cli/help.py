@@ -13,7 +13,7 @@ from rich.cells import cell_len
 from fleetrecover.language import N_, _, code_to_message, current_translator, format_text, join_text, translate
 from fleetrecover.language.layout import wrap_wide_text
 
-# Typer 0.29 vendors Click and earlier versions import it, so reach Click's class through one that both export.
+# Typer does not export Click's class.
 CONTEXT: Any = typer.Context.__mro__[1]
 NO_REWRAP = "\b"
 """Click's marker for a paragraph that must not be rewrapped."""

@@ -81,5 +81,5 @@ def _has_input(seconds: float) -> bool:
 def _read_input_line() -> str | None:
     try:
         return input().strip()
-    except (EOFError, OSError):  # the terminal may have been hung up
+    except EOFError, OSError:  # the terminal may have been hung up
         return None

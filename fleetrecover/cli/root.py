@@ -126,7 +126,7 @@ _FLAGS = {"--json", "-v", "--verbose", "--no-color", "-V", "--version"}
 _VALUED = {"--inventory", "--log", "--events", "--lang", "--trace"}
 """The global options that take a value."""
 
-# Typer 0.29 vendors Click and earlier versions import it, so reach Click's class through one that both export.
+# Typer does not export Click's class.
 USAGE_ERROR: Any = typer.BadParameter.__mro__[2]
 
 
@@ -216,7 +216,7 @@ def _invoke_and_report_errors(words: Sequence[str], sigint_handler: Interruption
         return _invoke_typer_app(words)
     except Interrupted:
         return report_error(sigint_handler.build_exit_error(settings.command))
-    except (KeyboardInterrupt, typer.Abort):  # before any command started
+    except KeyboardInterrupt, typer.Abort:  # before any command started
         return report_error(sigint_handler.build_exit_error(settings.command))
     except FleetRecoverError as error:
         return report_error(error)

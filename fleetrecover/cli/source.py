@@ -14,6 +14,7 @@ import typer
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
+from fleetrecover.util.files import is_file
 
 if TYPE_CHECKING:
     from fleetrecover.inventory.draft import Draft
@@ -142,6 +143,6 @@ def resolve_key_file(key: Path | None) -> Path | None:
     if key is None:
         return None
     key = Path(os.path.expanduser(key)).absolute()  # noqa: PTH111  # raises nothing for a home of nobody
-    if not key.is_file():
+    if not is_file(key):
         raise InputError(_("--key {key}: there is no such file", key=key), hint=_("name the private key's file"))
     return key

@@ -23,7 +23,7 @@ _USUAL_OPTIONS = {"-i": "--inventory FILE", "-y": "--yes CLUSTER", "-o": "--json
 
 
 def format_usage_error(error: Any) -> str:
-    """Return the text of one of Click's usage errors. The wording is Click's, which differs between its versions."""
+    """Return the text of one of Click's usage errors. The wording is Click's."""
     text: str = error.format_message()
     for message in _candidate_usage_messages(error):
         if text.startswith(message):
@@ -40,7 +40,7 @@ def _candidate_usage_messages(error: Any) -> Iterator[str]:
         yield unknown
         yield _("Option {option!r} requires an argument.", option=option)
     if (parameter := getattr(error, "param", None)) is not None:
-        name = parameter.get_error_hint(error.ctx)
+        name = parameter.get_error_hint()
         yield _("Missing argument {name}.", name=name)
         yield _("Missing option {name}.", name=name)
         yield _("Invalid value for {name}: {reason}", name=name, reason=error.message)

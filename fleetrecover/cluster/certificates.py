@@ -108,7 +108,7 @@ def ca_key_fingerprints(bundle: bytes) -> tuple[str, ...]:
     """Identify the CAs of a file by their keys: different CAs often have one name, and a renewed CA keeps its key."""
     try:
         keys = [authority.public_key() for authority, __ in load_certificates(bundle)]
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         return ()
     encoded = {key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo) for key in keys}
     return tuple(sorted(hashlib.sha256(each).hexdigest()[:8] for each in encoded))
@@ -188,7 +188,7 @@ def _find_issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certifica
             cert.verify_directly_issued_by(authority)
         except InvalidSignature:
             continue
-        except (ValueError, TypeError, UnsupportedAlgorithm):
+        except ValueError, TypeError, UnsupportedAlgorithm:
             is_unchecked = True  # such as SHA-1, which an etcd built before Go 1.18 accepts
         else:
             found.append(authority)

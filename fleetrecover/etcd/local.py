@@ -20,6 +20,7 @@ from fleetrecover.etcd.pages import read_meta
 from fleetrecover.etcd.snap import Snap
 from fleetrecover.etcd.snapshot import SnapshotFacts
 from fleetrecover.language import _, format_text
+from fleetrecover.util.files import is_directory, is_file
 
 # A segment is 64 MB and ends with the record that fills it; a .snap holds the v2 store. Larger ones are not etcd's.
 MAX_SEGMENT = 1 << 30
@@ -81,8 +82,8 @@ def inspect_path(path: Path, *, full: bool = False) -> Inspection:
 
 
 def _inspect_directory(path: Path) -> Inspection:
-    root = path / "member" if (path / "member").is_dir() else path
-    if (root / "wal").is_dir() or (root / "snap").is_dir():
+    root = path / "member" if is_directory(path / "member") else path
+    if is_directory(root / "wal") or is_directory(root / "snap"):
         log, db = _try_load_wal(root / "wal", root / "snap"), _try_read_database(root / "snap" / "db")
         log = _try_complete_members(log, db)
         return Inspection(path, _("data directory"), log=log, db=db, damage=_find_member_damage(root, log, db))
@@ -122,7 +123,9 @@ def _find_page_damage(path: Path, db: DbFacts, log: Log | None = None, wal_direc
 
 def _list_file_sizes(directory: Path) -> dict[str, int]:
     return (
-        {each.name: each.stat().st_size for each in directory.iterdir() if each.is_file()} if directory.is_dir() else {}
+        {each.name: each.stat().st_size for each in directory.iterdir() if is_file(each)}
+        if is_directory(directory)
+        else {}
     )
 
 
@@ -157,7 +160,7 @@ def _read_bounded_file(path: Path) -> bytes:
 
 
 def _try_read_database(path: Path) -> DbFacts | Broken | None:
-    if not path.exists():
+    if not is_file(path):
         return None
     try:
         with path.open("rb") as file:

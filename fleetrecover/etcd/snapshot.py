@@ -105,7 +105,7 @@ def append_snapshot_checksum(file: IO[bytes]) -> None:
     """Turn a database, open for reading and writing, into a snapshot by writing a checksum after its last page."""
     file.truncate(file.seek(0, 2) // 512 * 512)
     file.seek(0)
-    checksum = hashlib.file_digest(file, "sha256").digest()  # type: ignore[arg-type]
+    checksum: bytes = hashlib.file_digest(file, "sha256").digest()  # type: ignore[call-overload]
     file.seek(0, 2)
     file.write(checksum)
 

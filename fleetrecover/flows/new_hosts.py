@@ -346,7 +346,7 @@ def find_removed_definitions(survey: Survey, finder: DefinitionFinder) -> dict[s
         made = finder.build_definitions(
             survey, (), targets, partial(read_latest_definitions, survey, finder.transport, finder.cache)
         )
-    except (InputError, Refused):
+    except InputError, Refused:
         return {}  # a restore has no definition either, and says why
     return {
         name: each for name, each in made.items() if _may_be_own_definition(survey.fleet, survey.node(name), each[0])

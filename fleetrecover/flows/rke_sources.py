@@ -141,7 +141,7 @@ def read_latest_definitions(survey: Survey, transport: Transport, cache: ReadCac
         try:
             attached = read_attachments_on_node(survey.fleet.host(file.location), transport, file)
             members = parse_member_definitions(attached.members, file.name)
-        except (InputError, RemoteError):
+        except InputError, RemoteError:
             continue  # another copy, or the snapshot before it, may be readable
         has_members = any(each.runtime == runtime_name_of(survey.fleet) for each in members)
         if has_members or any(source.settings for source in list_rke_sources_in_snapshot(attached)):

@@ -79,6 +79,7 @@ from fleetrecover.survey.reader import METAS, NodeReader, make_remote_page_reade
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survey.wal import received_snapshot_file_name
+from fleetrecover.util.files import is_file
 from fleetrecover.util.signals import scratch_directory
 
 SNAPSHOTS = 4
@@ -148,7 +149,7 @@ def check_data_files_for_damage(
 
     A member that responded earlier in this process was stopped by the fence. It is checked only if it would be the survivor.
     """
-    if options.base is not None and not options.base.startswith(S3) and not Path(options.base).is_file():
+    if options.base is not None and not options.base.startswith(S3) and not is_file(Path(options.base)):
         raise InputError(
             _("--base {base}: there is no such file on this machine", base=options.base), hint=_("name a snapshot file")
         )
@@ -520,7 +521,7 @@ def _has_same_database_content(witness: NodeFacts, node: NodeFacts, files_of: _F
     """Return whether the witness's database, or its previous transaction, has the content of the node's."""
     try:
         own, other = (files_of(each).download_database(BaseKind.OWN) for each in (node, witness))
-    except (RemoteError, Refused, OSError):
+    except RemoteError, Refused, OSError:
         return False  # the check of its own files reports that
     if own is None or other is None:
         return False

@@ -226,7 +226,7 @@ def _apply_and_record(flow: Flow[P, R], observation: Observation[P], env: Enviro
             # From here on, no error may claim that nothing was changed.
             with report_as_stopped_part_way():
                 result = flow.apply_plan(observation, handle)
-        except (KeyboardInterrupt, Terminated):
+        except KeyboardInterrupt, Terminated:
             if handle.blocked_starts.hosts:
                 _unblock_serving_members(env, handle, observation.run)
             raise
@@ -301,7 +301,7 @@ def raise_held_if_run_is_active(env: Environment, survey: Survey) -> Iterator[No
     """Raise Held instead of a refusal if another run is active, since the nodes can be in any state during a run."""
     try:
         yield
-    except (Refused, Undetermined):
+    except Refused, Undetermined:
         locked = [node for node in survey.nodes if node.hold is not None]
         if locked:
             lock_nodes(env, locked, "").refuse_if_another_run_is_live()

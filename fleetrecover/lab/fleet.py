@@ -350,7 +350,7 @@ def _refuse_if_alive(path: Path, name: str) -> None:
     """Refuse to replace a complete lab with a running host, which may be in use. Anything else is a leftover."""
     try:
         state = layout.parse_lab_state((path / "lab.json").read_text())
-    except (FileNotFoundError, InputError):
+    except FileNotFoundError, InputError:
         return
     if state.complete and any(host.probe_lab_host(state, spec).is_running for spec in state.hosts):
         raise Refused(_("lab {name!r} is already running", name=name), hint=f"fleetrecover lab down --name {name}")

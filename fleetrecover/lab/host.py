@@ -63,7 +63,7 @@ def read_init_pid(directory: Path) -> int | None:
     """The host's first process, when it is alive and really this host's."""
     try:
         pid = int((directory / "init.pid").read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return pid if system.environment_has(pid, f"{MARK}={directory}") else None
 

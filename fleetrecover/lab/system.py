@@ -211,7 +211,7 @@ def _read_process_start_time(pid: int) -> int | None:
     """When a process started, in clock ticks since the boot; None once all its threads have exited."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     state, threads, start = stat[0], int(stat[17]), int(stat[19])
     # The main thread is a zombie while the others still hold files and ports.

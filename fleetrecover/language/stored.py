@@ -25,7 +25,7 @@ def restore_messages(document: Any, templates: object) -> Any:
     if isinstance(document, str) and isinstance(templates, dict) and document in templates:
         try:
             message = _decode_message(templates[document])
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             return document  # a damaged entry costs only the translation
         return message if message == document else document
     return document

@@ -20,7 +20,7 @@ from fleetrecover.language import _
 from fleetrecover.language.stored import extract_templates, restore_messages
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.documents import OverLimit, parse_json
-from fleetrecover.util.files import read_bytes
+from fleetrecover.util.files import is_directory, read_bytes
 from fleetrecover.util.run_names import match_run_id
 from fleetrecover.util.secrets import redact_secrets
 from fleetrecover.util.text import dump_safe_json
@@ -150,7 +150,7 @@ def read_events(path: Path, *, translatable: bool = False) -> list[dict[str, Any
 def read_past_runs(directory: Path | None = None) -> Iterator[PastRun]:
     """Yield every run on this workstation, oldest first."""
     root = directory or state_directory()
-    if not root.is_dir():
+    if not is_directory(root):
         return
     paths = sorted(root.glob("*/*.jsonl"), key=lambda path: path.name)
     for path in paths:

@@ -255,6 +255,6 @@ def _count_remaining_bytes(source: IO[bytes]) -> int:
         here = source.tell()
         end = source.seek(0, os.SEEK_END)
         source.seek(here)
-    except (OSError, AttributeError, ValueError):
+    except OSError, AttributeError, ValueError:
         return SMALL
     return end - here

@@ -265,7 +265,7 @@ def _ensure_user_name() -> None:
     """Name a UID that is not in /etc/passwd, as in a pod with `runAsUser`. Fabric and Paramiko fail without a name."""
     try:
         getpass.getuser()
-    except (KeyError, OSError):  # OSError from Python 3.13 on
+    except OSError:
         os.environ["LOGNAME"] = str(os.getuid())
 
 
@@ -756,7 +756,7 @@ class _Heard:
         poll = select.poll()
         try:
             poll.register(self._sock.fileno(), getattr(select, "POLLRDHUP", 0))
-        except (OSError, ValueError):  # closed
+        except OSError, ValueError:  # closed
             return True
         return bool(poll.poll(0))
 

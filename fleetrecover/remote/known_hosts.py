@@ -103,7 +103,7 @@ class KnownHosts:
         for path in paths:
             try:
                 text = read_bytes(path, bounds.KNOWN_HOSTS_FILE).decode("utf-8", "replace")
-            except (FileNotFoundError, NotADirectoryError):
+            except FileNotFoundError, NotADirectoryError:
                 continue
             known.add_lines(text, str(path))
         return known
@@ -171,7 +171,7 @@ def _parse_known_hosts_line(raw: str, place: str) -> _Line | None:
     names, kind, encoded = fields[:3]
     try:
         blob = base64.b64decode(encoded, validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
     # The blob begins with the kind, as a string with a 4-byte length; a line that contradicts itself proves nothing.
     if blob[4 : 4 + int.from_bytes(blob[:4], "big")] != kind.encode():
@@ -201,6 +201,6 @@ def _parse_hashed_name(pattern: str) -> tuple[hmac.HMAC, bytes]:
     """The salted hash and the digest of a hashed name, which each host is compared with; no digest where it is none."""
     try:
         salt, digest = map(base64.b64decode, pattern.split("|")[2:])
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         salt = digest = b""
     return hmac.new(salt, digestmod="sha1"), digest

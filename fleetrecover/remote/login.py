@@ -275,7 +275,7 @@ class Login:
             without_key = needed is None
             if needed is None:
                 needed = self._query_auth_methods(transport)
-        except (paramiko.SSHException, EOFError, OSError):
+        except paramiko.SSHException, EOFError, OSError:
             self.again = self._dialogue.answered  # LoginGraceTime may have ended while a passphrase was typed
             self.cut_off = bool(self.tried)
             raise

@@ -428,7 +428,7 @@ class PatientTransport:
         try:
             yield self._waits.get(key)
             how = ANSWERED
-        except (HostKeyProblem, LoginFailed, SudoFailed):
+        except HostKeyProblem, LoginFailed, SudoFailed:
             how = ""  # The host has answered, and silence would be a reason for --dead. The error says the rest.
             raise
         finally:

@@ -179,7 +179,7 @@ def find_most_recent_data(survey: Survey, transport: Transport) -> LatestData | 
             seconds = NodeReader(chosen.host, transport).read(
                 commands.read_last_write_time(chosen.log_path, chosen.log_wal or "")
             )
-        except (FormatError, RemoteError):
+        except FormatError, RemoteError:
             seconds = None
         written = datetime.fromtimestamp(clamp_timestamp(seconds), UTC) if seconds else None
     unapplied = (0, 0)
@@ -221,8 +221,7 @@ def has_readable_wal(survey: Survey) -> bool:
 def resolve_local_file(name_or_path: str) -> Path | None:
     """Return the local file that `name_or_path` names; None if there is none, in which case it names a snapshot on the nodes."""
     path = Path(os.path.expanduser(name_or_path))  # noqa: PTH111  # raises nothing for a home of nobody
-    # Path.is_file raises before Python 3.14 if this account may not look, as for a node's /root/monday.zip
-    return path if os.path.isfile(path) else None  # noqa: PTH113
+    return path if path.is_file() else None
 
 
 def snapshot_name_from_path(catalogue: Catalogue, name_or_path: str, directory: str) -> str:

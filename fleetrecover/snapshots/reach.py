@@ -75,7 +75,7 @@ def probe_history_reach(survey: Survey, transport: Transport, latest: Catalogue)
         return None
     try:
         created, closed = NodeReader(start.node.host, transport).read(read_file_times(start.path))
-    except (FormatError, RemoteError):
+    except FormatError, RemoteError:
         return None
     since = closed if start.first else created or closed  # a segment that follows another is created in advance
     status, snapshot = start.node.status_if_healthy, newest.first_copy

@@ -49,7 +49,7 @@ from fleetrecover.snapshots.transfer import (
 from fleetrecover.snapshots.verified import ReadContent, VerifiedSnapshots
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util.files import read_bytes
+from fleetrecover.util.files import is_directory, is_file, read_bytes
 from fleetrecover.util.parsing import clamp_timestamp
 from fleetrecover.util.signals import scratch_directory
 
@@ -137,7 +137,7 @@ def fetch_and_extract(store: SnapshotStore, file: SnapshotCopy, directory: Path)
 
 def unpack_local_snapshot(path: Path, directory: Path) -> Obtained:
     """Prepare a local snapshot for a restore. Raises InputError, FormatError, Refused."""
-    if not path.is_file():
+    if not is_file(path):
         raise InputError(_("{path}: there is no such file", path=path))
     return fetch_and_unpack_copy(LocalStore(path.parent), _stat_local_snapshot(path), directory)
 
@@ -188,7 +188,7 @@ class LocalStore:
     directory: Path
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
-        paths = [path for path in sorted(self.directory.iterdir()) if is_snapshot_name(path.name) and path.is_file()]
+        paths = [path for path in sorted(self.directory.iterdir()) if is_snapshot_name(path.name) and is_file(path)]
         files, inspect = list(map(_stat_local_snapshot, paths)), partial(fetch_and_inspect, self)
         if newest is None:
             return list(map(inspect, files))
@@ -222,7 +222,7 @@ class LocalStore:
 
 def list_local_snapshots(directory: Path) -> list[SnapshotCopy]:
     """Return the snapshots in a local directory, including unreadable ones. Raises InputError."""
-    if not directory.is_dir():
+    if not is_directory(directory):
         raise InputError(_("--local {directory}: there is no such directory", directory=directory))
     return LocalStore(directory).files()
 

@@ -87,7 +87,7 @@ def _load_files(path: Path) -> dict[_Key, _IntactFile]:
             return {}
         stored = restore_messages(document.get("files"), document.get("templates"))
         files = decode_json_value(stored, tuple[_IntactFile, ...], path.name)
-    except (OSError, FormatError, Malformed):
+    except OSError, FormatError, Malformed:
         return {}
     return {(file.place, file.path): file for file in files}
 

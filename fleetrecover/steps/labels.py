@@ -64,7 +64,7 @@ def step_time_limit(step: s.Step, fleet: Fleet) -> float | None:
     waiting = step.longest_wait()
     try:
         acts = step.explain(runtime_of(fleet, step.node)).seconds
-    except (FleetRecoverError, TypeError):  # progress reporting must never stop a run
+    except FleetRecoverError, TypeError:  # progress reporting must never stop a run
         acts = 0.0
     return waiting + acts or None
 

@@ -42,7 +42,7 @@ def _query_binary_version(path: Path) -> str:
         done = subprocess.run(
             [path.absolute(), "--version"], env={}, capture_output=True, timeout=limits.PEEK, check=False
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     found = re.search(rb"^etcd Version: ([0-9.]+)", done.stdout, re.MULTILINE)
     return found[1].decode() if found else ""

@@ -30,7 +30,7 @@ def compare_contents(
     def hash_file(name: str, revision: int, compacted: int) -> ContentHash | None:
         try:
             return hash_content(open_database(survey.node(name)), revision, compacted)
-        except (FleetRecoverError, OSError):
+        except FleetRecoverError, OSError:
             return None
 
     def compare_pair(one: NodeFacts, other: NodeFacts) -> ContentComparison | None:

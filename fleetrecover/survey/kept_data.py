@@ -120,7 +120,7 @@ def _count_keys_only_in_backup(data: KeptData, reader: NodeReader, live: _LiveKe
                 unmatched += 1
                 # No later write explains a difference at the backup's own revision, or a version that is not newer.
                 contradicted |= bool(at) or (theirs is not None and theirs.revision <= write.revision)
-    except (InputError, RemoteError):
+    except InputError, RemoteError:
         return replace(data, unmatched=None)
     return replace(data, unmatched=unmatched, contradicted=contradicted)
 

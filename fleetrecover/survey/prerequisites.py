@@ -221,7 +221,7 @@ def _public_key_digest(pem: bytes) -> str:
 
     try:
         public = load_pem_private_key(pem, None).public_key()
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return ""
     return hashlib.sha256(public.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()
 

@@ -151,7 +151,7 @@ def _query_key_digest(fleet: Fleet, node: NodeFacts, reader: NodeReader, revisio
         return reader.read(
             bump.hash_unleased_keys(ctl, values=False, pages=pages, revision=revision)
         ).truncated_hash, bump.OF_LISTING
-    except (FormatError, RemoteError):
+    except FormatError, RemoteError:
         return None
 
 
@@ -217,7 +217,7 @@ def _query_member_hash(
             if _is_future_revision_error(hashed) and reader.parse(read_probe, read):
                 return _NoHash.BEHIND
         return reader.parse(hash_probe, hashed)
-    except (FormatError, RemoteError):
+    except FormatError, RemoteError:
         return _NoHash.FAILED
 
 

@@ -133,7 +133,7 @@ def _decode_value(data: Any, hint: Any, place: str, state: _Reading) -> Any:
         )
     if origin in (Mapping, dict):
         return _decode_mapping(data, parts, place, state)
-    if hint is array:
+    if origin is array:
         return _decode_uint32_array(data, place)
     raise TypeError(f"{place}: {hint} cannot be read")
 
@@ -193,17 +193,10 @@ def _decode_dataclass(data: Any, kind: Any, place: str, state: _Reading) -> Any:
     return kind(**values)
 
 
-class _Numbers:
-    """A substitute for `array[int]`, which Python 3.11 cannot evaluate at run time."""
-
-    def __class_getitem__(cls, _: Any) -> type:
-        return array
-
-
 @cache
 def field_type_hints(kind: Any) -> Mapping[str, Any]:
     """Return the types of a dataclass's fields. Fields that hold `Any`, such as raw node output, are never saved."""
-    hints = typing.get_type_hints(kind, localns={"array": _Numbers})
+    hints = typing.get_type_hints(kind)
     return {f.name: hints[f.name] for f in fields(kind) if f.init and Any not in typing.get_args(hints[f.name])}
 
 

@@ -86,7 +86,7 @@ def check_yaml_limits(text: str) -> None:
 
     try:
         _enforce_yaml_limits(yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
-    except (yaml.YAMLError, UnicodeError):
+    except yaml.YAMLError, UnicodeError:
         # libyaml is much faster, but the parser that builds the document decides what is valid
         _enforce_yaml_limits(yaml.parse(text, yaml.SafeLoader))
 

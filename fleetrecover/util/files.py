@@ -14,11 +14,20 @@ from fleetrecover.language import _
 
 
 def is_directory(path: Path) -> bool:
-    """Return whether `path` is a directory. Raises OSError if it may not be looked at, unlike `is_dir` of Python 3.14."""
+    """Return whether `path` is a directory. Raises OSError if it may not be looked at, unlike `Path.is_dir`."""
+    return stat.S_ISDIR(_read_mode(path))
+
+
+def is_file(path: Path) -> bool:
+    """Return whether `path` is a regular file. Raises OSError if it may not be looked at, unlike `Path.is_file`."""
+    return stat.S_ISREG(_read_mode(path))
+
+
+def _read_mode(path: Path) -> int:
     try:
-        return stat.S_ISDIR(path.stat().st_mode)
-    except (FileNotFoundError, NotADirectoryError):
-        return False
+        return path.stat().st_mode
+    except FileNotFoundError, NotADirectoryError:
+        return 0
 
 
 def read_bytes(path: Path, limit: int) -> bytes:

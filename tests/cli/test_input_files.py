@@ -15,7 +15,7 @@ from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible import program as ansible_tool
-from fleetrecover.records.journal import read_events
+from fleetrecover.records.journal import read_events, read_past_runs
 from fleetrecover.util import documents, files
 
 HOST = '[[hosts]]\nname = "a"\naddress = "127.0.0.1"\n'
@@ -119,18 +119,36 @@ def test_names_in_another_script_are_replaced_with_a_note(run):
     assert "'münchen' was renamed to munchen" in said
 
 
-@pytest.mark.parametrize("command", [INVENTORY, INIT, "check --all"])
-def test_a_directory_that_may_not_be_entered(run, monkeypatch, command):
-    stat = Path.stat
+@pytest.fixture
+def closed_directory(monkeypatch):
+    stat = os.stat
 
     def denied(path, **how):  # root may enter every real directory
-        if "closed" in path.parts:
+        if "closed/" in str(path):
             raise PermissionError(errno.EACCES, "Permission denied", str(path))
         return stat(path, **how)
 
-    monkeypatch.setattr(Path, "stat", denied)
+    monkeypatch.setattr(os, "stat", denied)
+
+
+@pytest.mark.parametrize("command", [INVENTORY, INIT, "check --all", "init --from root@127.0.0.1:1 --key"])
+@pytest.mark.usefixtures("closed_directory")
+def test_a_directory_that_may_not_be_entered(run, command):
     code, said = run(command, "closed/hosts.toml")
     assert (code, "Permission denied" in said) == (3, True), said
+
+
+@pytest.mark.usefixtures("closed_directory")
+def test_a_data_directory_that_may_not_be_entered_is_not_called_empty(run, tmp_path):
+    (tmp_path / "closed/member/wal").mkdir(parents=True)
+    code, said = run("inspect", "closed")
+    assert (code, "Permission denied" in said) == (3, True), said
+
+
+@pytest.mark.usefixtures("closed_directory")
+def test_journals_that_may_not_be_looked_at_are_not_called_absent(tmp_path):
+    with pytest.raises(PermissionError):
+        list(read_past_runs(tmp_path / "closed/state"))
 
 
 @pytest.mark.long

@@ -462,5 +462,5 @@ def _parse_dropped_members(begin_event: Mapping[str, Any]) -> dict[str, bool]:
         left_out, rebuilds = begin_event["plan"]["left_out"], begin_event["remedy"] == Remedy.RESET
         members = begin_event["diagnosis"]["members"]
         return {each["id"]: rebuilds and (each["host"] is None or each["host"] in left_out) for each in members}
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return {}  # another command wrote this event

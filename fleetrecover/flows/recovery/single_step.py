@@ -304,7 +304,7 @@ def was_plan_confirmed_earlier(plan: Plan) -> bool:
         agreed = last["plan"]
         steps = {(step["step"], step["node"]) for stage in agreed["stages"] for step in stage["steps"]}
         revision = (agreed["revision"] or {}).get("action")
-    except (InputError, LookupError, TypeError):  # a damaged journal, or that of an undo, confirms nothing
+    except InputError, LookupError, TypeError:  # a damaged journal, or that of an undo, confirms nothing
         return False
     replacing = {(step.code, step.node) for step in plan.steps if isinstance(step, _REPLACING)}
     return (

@@ -491,7 +491,7 @@ class RestoreRun:
             reader = NodeReader(node.host, self.env.transport)
             try:
                 state = reader.read(read_restore_progress(run_paths(node, plan.run)))
-            except (FormatError, RemoteError):
+            except FormatError, RemoteError:
                 continue  # the node has failed since; the final check reports it
             if state.trial is not None:
                 return probes.parse_proof(json.dumps(state.trial))

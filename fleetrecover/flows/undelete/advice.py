@@ -183,6 +183,6 @@ def _requests_existing_objects(snapshot: KeyHistory, options: UndeleteOptions, c
         return False
     try:
         keys = [find_object_key(snapshot, name) for name in names if name]
-    except (Refused, UsageError):  # the advised command reports it
+    except Refused, UsageError:  # the advised command reports it
         return False
     return bool(cluster.existing(filter(None, keys)))

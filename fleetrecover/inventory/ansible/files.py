@@ -31,7 +31,7 @@ VAULT = "$ANSIBLE_VAULT;"
 def read_inventory_text(path: Path) -> str:
     """A file's text, without a byte order mark. Raises InputError that names the file."""
     try:
-        if not path.is_file():
+        if not input_files.is_file(path):
             raise InputError(
                 _("{path} is not a file", path=path) if path.exists() else _("{path}: there is no such file", path=path)
             )
@@ -184,10 +184,10 @@ def _find_vars_files(stem: Path) -> Iterator[Path]:
         return  # a name with a slash in it
     for end in ("", ".yml", ".yaml", ".json", ".YML", ".YAML", ".JSON", ".Yml", ".Yaml", ".Json"):
         path = stem.with_name(stem.name + end)
-        if path.is_dir() and not end:
+        if input_files.is_directory(path) and not end:
             yield from _iter_vars_directory(path)
             return
-        if path.is_file():
+        if input_files.is_file(path):
             yield path
             return
 

@@ -113,7 +113,7 @@ class Groups:
         group = self.groups[name]
         try:
             return int(group.variables.get("ansible_group_priority", 1))
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             return 1
 
     def find_group_cycle(self) -> str | None:
