@@ -9,8 +9,6 @@ estimate of Kubernetes' writes: 70% Leases of 500 bytes, 20% Events of 700 and 1
 Each host has its own zipped snapshots, as under RKE. They are taken before the `churn`.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

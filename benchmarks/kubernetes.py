@@ -21,8 +21,6 @@ had acknowledged, and that etcd no longer has. The watcher resumes as an informe
 from etcd's. *Load* is the machine's load average when the recovery begins.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json
@@ -41,7 +39,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import count, pairwise
 from pathlib import Path
-from typing import Self, TypeVar
+from typing import Self
 
 from benchmarks.recovery import ROOT, Scene, compared, ssh_config
 from fleetrecover.diagnosis.result import Verdict
@@ -49,8 +47,6 @@ from fleetrecover.lab import Lab, host as lab_host, kubelets, system
 from fleetrecover.lab.client import PORT, EtcdFailed, decode_base64, encode_base64
 from fleetrecover.lab.system import LabError, wait_until
 from tests.e2e.stacked import Stacked, programs
-
-T = TypeVar("T")
 
 SURVIVOR, LOST = "etcd1", ("etcd2", "etcd3")
 WRITING = 10
@@ -87,7 +83,7 @@ class Taken:
         return bool(self.stale or self.missed)
 
 
-def insist(request: Callable[[], T]) -> T:
+def insist[T](request: Callable[[], T]) -> T:
     """Repeat a request that is not measured, because on a busy machine it can time out."""
     deadline = time.monotonic() + TIMEOUT
     while time.monotonic() < deadline:

@@ -6,8 +6,6 @@ Values are random, so that they hardly pack. Memory is the most that the program
 resident. Every size is a line in benchmarks/results/large-snapshot.jsonl.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import json

@@ -34,8 +34,6 @@ packets are dropped. fleetrecover declares them dead. The runbook stops etcd, re
 `--healthy` breaks nothing. It times `diagnose` and `check` on an empty cluster and on one with `--data`, while a client writes.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

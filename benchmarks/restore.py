@@ -16,8 +16,6 @@ Needs root, the lab and `unzip`. The link, the data and the client are those of 
 `fleetrecover` takes turns with this one. Every round is printed. The ratio is that of the first write, to the script's.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

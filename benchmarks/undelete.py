@@ -6,8 +6,6 @@ Needs root and the lab. A database of `--data` megabytes is saved. Then `--wal` 
 `--objects` of them are deleted, and the cluster is compacted. A client writes throughout `undelete`, and must see no failure.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -8,8 +8,6 @@ The CPU time is that of every process of the hosts while the command runs: sshd,
 The shims of containers that run throughout use the same time without any command. That is left out, and printed as `idle`.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

@@ -4,8 +4,6 @@ A node is not trusted: it may be broken, unusual or compromised. Whatever it sen
 the other nodes, so exceeding a limit is reported as that node's failure.
 """
 
-from __future__ import annotations
-
 MIB = 1 << 20
 GIB = 1 << 30
 

@@ -35,8 +35,6 @@ makes that choice.
 An error says which node or file, what is wrong, why, and the next command to type (`hint`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Self

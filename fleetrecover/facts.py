@@ -4,8 +4,6 @@ A fact that could not be collected is None, with the reason in a field beside it
 read" are never the same value. This module has no side effects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum

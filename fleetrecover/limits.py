@@ -3,8 +3,6 @@
 Size limits are in `bounds.py`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 

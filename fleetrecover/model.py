@@ -3,8 +3,6 @@
 Types that only one layer needs are defined in that layer's package.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager

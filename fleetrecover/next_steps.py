@@ -1,7 +1,5 @@
 """Advice as a value: what the operator must know, must not do, and has to do next."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 

@@ -5,8 +5,6 @@
 next task. A `fabfile.py` needs one line: `from fleetrecover.tasks import *`.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 import os

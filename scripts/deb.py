@@ -6,8 +6,6 @@ What is packed is what `scripts/pyz.py` packs, in a private directory, so that n
 needed. Compiled modules are for one version of Python: the package depends on that one (`python3.11`, say).
 """
 
-from __future__ import annotations
-
 import compileall
 import gzip
 import os

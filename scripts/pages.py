@@ -5,8 +5,6 @@
 The generated Chinese pages use the same translations as `--lang zh`.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import shutil

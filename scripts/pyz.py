@@ -8,8 +8,6 @@ cache, 0700, under a name with its own digest; it runs on the same Python versio
 where it is on another.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import io

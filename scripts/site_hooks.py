@@ -4,8 +4,6 @@ The theme fetches a sitemap for each `<link rel="alternate">`, which fails there
 not need those links.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Settings for every test: the random seeds, the `sampled` marker, and the order in which tests start."""
 
-from __future__ import annotations
-
 import gc
 import importlib
 import os

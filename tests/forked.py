@@ -7,8 +7,6 @@ What a person starts is started as a person does it in `Tool.start`, in test_dri
 begins a parent for its namespaces where none is there yet.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

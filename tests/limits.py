@@ -1,7 +1,5 @@
 """docs/limits.md, made of `bounds.py`: `python -m tests.limits >docs/limits.md`."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from dataclasses import dataclass

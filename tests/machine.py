@@ -4,8 +4,6 @@ A test that cannot run here is skipped, and the last lines say how many and why.
 `python -m tests.machine` installs the packages that only slow tests need.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Odd answers: what a broken, strange or hostile node may send in place of what it was asked for. All from one seed."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import os

@@ -9,8 +9,6 @@ its name. Only `--balance` moves a file, so new tests and new durations leave th
     python -m tests.slices --balance          move files until the slices take about the same time
 """
 
-from __future__ import annotations
-
 import argparse
 import inspect
 import io

@@ -1,7 +1,5 @@
 """Exit codes: what a node's failure means depends on whether anything was changed before it, and on nothing else."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Whose a container is, by what the nodes show."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest, mark_permanent_containers

@@ -1,7 +1,5 @@
 """The program with a fault in it is the program: each kind of fault finds what it puts another in the place of."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -3,8 +3,6 @@
 `test_pyz.py` has the one file; the drill's test on the lab runs what uv has installed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Every wait has one home and a reason, and docs/limits.md is current."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The README's pictures are those of the recorded screens, and the screens fit a terminal of 80 x 24."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from xml.etree import ElementTree

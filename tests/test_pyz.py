@@ -1,7 +1,5 @@
 """The one file for a bastion without pip: it runs with nothing of ours, and nothing of pip's, in reach."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

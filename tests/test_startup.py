@@ -1,7 +1,5 @@
 """What a command imports, counted: help in an outage comes at once, and a program may ask for `runs` often."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

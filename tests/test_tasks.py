@@ -1,7 +1,5 @@
 """`fab`: the tasks in the runbook's order, each with its number; what one did, and which comes next."""
 
-from __future__ import annotations
-
 import ast
 import importlib
 import os

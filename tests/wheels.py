@@ -1,7 +1,5 @@
 """The wheel as it would be published, with all that it needs beside it, installed by the tools that people use."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Handlers for steps that prepare a host or only send commands."""
 
-from __future__ import annotations
-
 import io
 import posixpath
 from functools import partial

@@ -4,8 +4,6 @@ Such a member serves, but could not restart. A signal therefore waits for the en
 host any more, and the run then unblocks the units of the members that serve.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field

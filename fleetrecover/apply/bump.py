@@ -10,8 +10,6 @@ Two conditions make a bump safe, and both are checked:
 Only copies are patched, and a resumed run makes an unfinished copy again from the original, so no data is bumped twice.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable
 from dataclasses import asdict, replace

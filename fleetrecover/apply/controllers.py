@@ -4,8 +4,6 @@ They are stopped, not frozen: the garbage collector remembers deleted owners, an
 Each host ends its pause by itself when it loses contact or reboots, so the writes go on only while every host confirms it.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Work on k3s and RKE2 servers: give them etcd's programs, and let one join the cluster."""
 
-from __future__ import annotations
-
 import tarfile
 import tempfile
 from collections.abc import Sequence

@@ -9,8 +9,6 @@ one succeeded, and each step gets its own result, so a failure or interruption l
 them one by one.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -18,7 +16,7 @@ from contextlib import AbstractContextManager
 from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 from itertools import takewhile
-from typing import IO, Any, TypeVar
+from typing import IO, Any
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.blocked_starts import BlockedStarts
@@ -66,8 +64,6 @@ from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.background import start_in_background
 from fleetrecover.util.signals import outlive_terminal
-
-T = TypeVar("T")
 
 Handlers = Mapping[type[s.Step], Callable[["Driver", Any], str | None]]
 """The function that runs each class of step. It returns a short result for the progress line."""
@@ -295,11 +291,11 @@ class Driver:
         is_needed = self.is_expendable is not None and not self.is_expendable(lost_host)
         return None if is_needed or len(lost) >= quorum(len(hosts)) else False
 
-    def run_probe(self, node: str, probe: Probe[T]) -> T:
+    def run_probe[T](self, node: str, probe: Probe[T]) -> T:
         """Run one probe, with retries if the connection fails."""
         return self.reader(node).read(probe)
 
-    def try_run_probe(self, node: str, probe: Probe[T]) -> T | None:
+    def try_run_probe[T](self, node: str, probe: Probe[T]) -> T | None:
         """Run one probe; return None if it fails or its output cannot be parsed."""
         try:
             return self.reader(node, waits=False).read(probe)
@@ -493,7 +489,7 @@ class Driver:
             busy = parse_blocking_action(result)
         return result
 
-    def retry_until_reachable(self, work: Callable[[], T]) -> T:
+    def retry_until_reachable[T](self, work: Callable[[], T]) -> T:
         """Retry repeatable work until the node responds again, for a bounded time."""
         return self.reconnect_policy.run(work)
 

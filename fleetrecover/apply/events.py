@@ -1,7 +1,5 @@
 """The progress events that the driver sends while it runs steps."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from fleetrecover import steps as s

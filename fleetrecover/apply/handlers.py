@@ -1,7 +1,5 @@
 """Which function runs which step. A step that only sends commands needs no entry: it is an `ActionStep`."""
 
-from __future__ import annotations
-
 from fleetrecover import steps as s
 from fleetrecover.apply import bump, distributions, kubelets, membership, reseed, restore, start, undo
 from fleetrecover.apply.actions import ensure_image, install_certificates, require_etcd_files, run_action_step

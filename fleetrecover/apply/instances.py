@@ -1,7 +1,5 @@
 """Start and remove the etcd instances that a run creates, and explain why one has exited."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

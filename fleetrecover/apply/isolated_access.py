@@ -5,8 +5,6 @@ expired. So the copy is started with a throwaway certificate whose CN is `root`,
 authentication. Only that copy trusts the certificate, and it has no network.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import posixpath
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Query a copy of the data that was booted without a network, and record its revision and hash as the proof."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """What a run has done to the kubelets so far. All drivers of a run share it."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass, field
 

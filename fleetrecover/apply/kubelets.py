@@ -4,8 +4,6 @@ A kubelet that has run for months may fail at its next start, and then nothing s
 which may have no other way to stop etcd, every restart takes a `_restart_turn`.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

@@ -7,8 +7,6 @@ clocks are compared. A holder that was suspended meanwhile fails at its next wri
 lock's token.
 """
 
-from __future__ import annotations
-
 import getpass
 import os
 import posixpath

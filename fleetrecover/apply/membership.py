@@ -1,7 +1,5 @@
 """Handlers that change the member list and start joining members. A change is checked before it is retried."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence

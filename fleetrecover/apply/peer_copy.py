@@ -1,7 +1,5 @@
 """Send data straight from one host to another."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Check that the members reach a joiner's peer port. Otherwise it would get no data, and as a voter block every write."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Put a snapshot's database on a node, by the shortest way that works. Whichever it is, the node verifies the SHA-256."""
 
-from __future__ import annotations
-
 import gzip
 import shutil
 from collections.abc import Callable

@@ -5,8 +5,6 @@ most. Staged data is accepted only after it is read back. The survivor's new WAL
 the survivor, and on every host the shared content must have the source's SHA-256.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 from dataclasses import asdict, replace

@@ -1,7 +1,5 @@
 """Handlers for the steps that only a reset has."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, replace
 from functools import partial
 

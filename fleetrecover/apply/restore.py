@@ -1,7 +1,5 @@
 """Handlers for the steps that only a restore has."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import asdict, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Read the survivor's data once, as the source for every host that is reseeded."""
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 import threading

@@ -1,7 +1,5 @@
 """Handlers for the steps that start or restart etcd, its unit and the containers that depend on it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from fleetrecover import limits, steps as s

@@ -3,8 +3,6 @@
 Each transaction writes only if its keys are absent, or unchanged since the plan. Repeating it is therefore safe.
 """
 
-from __future__ import annotations
-
 import io
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Handlers for the steps of `undo` that differ from those of a recovery."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover import limits, steps as s

@@ -1,7 +1,5 @@
 """Hosts that a run cannot reach: wait for one that it has lost, and check that those declared dead still are."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 

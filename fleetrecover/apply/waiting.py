@@ -1,9 +1,7 @@
 """Wait for an etcd to become healthy, and stop waiting when it has crashed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
@@ -15,8 +13,6 @@ from fleetrecover.etcd.output import LogLevel, LogRecord, extract_log_message
 from fleetrecover.language import _, format_text
 from fleetrecover.remote import RECONNECT_POLICY, WaitTimeout, probe_hosts, wait_until
 from fleetrecover.runtime import InstanceState
-
-T = TypeVar("T")
 
 
 def answers_linearizable_read(driver: Driver, node: str, *, timeout: int = limits.STATUS) -> bool:
@@ -30,7 +26,7 @@ def answers_linearizable_read(driver: Driver, node: str, *, timeout: int = limit
         return False
 
 
-def poll_with_progress(
+def poll_with_progress[T](
     driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: float, host: str, **poll_options: Any
 ) -> T:
     """Poll until `probe` returns a value, and report progress during a long wait.

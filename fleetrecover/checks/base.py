@@ -1,7 +1,5 @@
 """The input of every check, and the definition of a check."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import KW_ONLY, dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """The row for the verdict itself, and for every finding that no other row shows."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from fleetrecover.checks.base import Check, Observed

@@ -1,7 +1,5 @@
 """Report how long each member's disk takes to flush the WAL."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, diagnosis_findings

@@ -1,7 +1,5 @@
 """Check that each host's runtime responds and has an etcd instance that we could recreate exactly."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, diagnosis_findings

@@ -1,7 +1,5 @@
 """Check that every host has the image from which its etcd would be recreated."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, diagnosis_findings

@@ -1,7 +1,5 @@
 """The row of `check` for Kubernetes, and what the API servers mean for the verdict."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.checks.base import build_check_from_codes

@@ -1,7 +1,5 @@
 """Check that each host lets us log in and do what a recovery does: SSH, host key, sudo, reading and writing the data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, diagnosis_findings

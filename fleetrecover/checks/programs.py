@@ -1,7 +1,5 @@
 """Check that each host has the programs that a recovery runs there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, diagnosis_findings

@@ -1,7 +1,5 @@
 """Check that there is a recent snapshot with a valid checksum to fall back on."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

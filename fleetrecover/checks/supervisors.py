@@ -1,7 +1,5 @@
 """Check what else starts etcd: a unit, the kubelet, Swarm. It is harmless while etcd is healthy, but stops a recovery."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The rows of `fleetrecover check` in order, and their results."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from fleetrecover.checks import (

@@ -1,7 +1,5 @@
 """Check that the next minor version of etcd would start with today's data and flags."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, diagnosis_findings

@@ -1,7 +1,5 @@
 """Check that all members run the same version of etcd, to catch an unfinished rolling upgrade."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed

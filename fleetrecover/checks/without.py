@@ -1,7 +1,5 @@
 """`check --without HOST`: whether the quorum survives taking a host down, and whether a recovery would still be possible."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from fleetrecover.cluster.members import ClusterMember, logs_needed_for_all_writes, quorum

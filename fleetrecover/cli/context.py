@@ -1,7 +1,5 @@
 """What every command shares: the global options, the connection to the hosts, output, and the confirmation prompt."""
 
-from __future__ import annotations
-
 import codecs
 import os
 import sys

@@ -1,7 +1,5 @@
 """Draft an inventory by asking hosts: which members there are, whether the login needs sudo, and what runs etcd."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Sequence

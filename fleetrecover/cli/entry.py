@@ -1,7 +1,5 @@
 """The entry point. It greets a waiting terminal before the slow imports, then runs the command line."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

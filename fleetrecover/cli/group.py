@@ -1,7 +1,5 @@
 """Typer command groups with untruncated help, lazy imports and their own handling of Ctrl-C."""
 
-from __future__ import annotations
-
 import re
 from functools import cached_property, partial
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Translate the help of commands, and wrap it correctly for wide characters."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import cache

@@ -1,7 +1,5 @@
 """Handle Ctrl-C: report which steps were interrupted, what may still run on which node, and the next command."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

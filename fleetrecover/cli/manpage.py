@@ -1,7 +1,5 @@
 """Generate the manual page and the shell completion scripts from the commands' own help."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any

@@ -3,8 +3,6 @@
 The command runs over the open connections, and shows and confirms its own plan.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

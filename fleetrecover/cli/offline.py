@@ -1,7 +1,5 @@
 """`survey --save`, `diagnose --from` and `plan --from`: review a survey on another machine."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

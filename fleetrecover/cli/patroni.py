@@ -4,8 +4,6 @@ Only the operator can know whether Patroni has failed over since. Deleting the l
 row, because the old primary can still win the lock.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

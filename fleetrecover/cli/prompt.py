@@ -1,7 +1,5 @@
 """Ask for passwords and about host keys on the controlling terminal, from whichever thread meets the need."""
 
-from __future__ import annotations
-
 import os
 import select
 import sys

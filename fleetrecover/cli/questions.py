@@ -1,7 +1,5 @@
 """The questions that a command asks before it changes anything. A slip in an answer costs one line."""
 
-from __future__ import annotations
-
 import re
 import select
 import sys

@@ -3,8 +3,6 @@
 Slow imports (Fabric, Paramiko, Rich's tables) are left to the command that needs them.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import os

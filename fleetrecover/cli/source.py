@@ -1,7 +1,5 @@
 """`--from` and the options that go with it, which `init` and `recover` share."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The inventory of `recover --from`: one that fits the source, or a new one, which the first survey may still correct."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

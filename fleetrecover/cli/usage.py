@@ -1,7 +1,5 @@
 """The parser's most common errors as messages that can be translated, and hints for the habits of other tools."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Whether we can act as an administrator of an etcd that has its own authentication enabled."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from fleetrecover.commands.etcdctl import is_denial

@@ -3,8 +3,6 @@
 A bump skips a range of revisions, so the difference of two revisions on either side of it is not a number of writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 

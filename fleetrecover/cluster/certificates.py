@@ -1,7 +1,5 @@
 """Parse the certificate files in etcd's configuration, and check whom they name and whether etcd can start with them."""
 
-from __future__ import annotations
-
 import hashlib
 import ipaddress
 from collections.abc import Iterable

@@ -4,8 +4,6 @@
 Trusting the flag over the host could discard the best log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from enum import Enum, auto

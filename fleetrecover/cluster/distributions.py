@@ -6,8 +6,6 @@ datastore". Without those files it restores them from the datastore, which it de
 `pkg/cluster/bootstrap.go`).
 """
 
-from __future__ import annotations
-
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.replica import have_diverged
 from fleetrecover.cluster.versions import data_version_of_node, image_version, oldest_running_version

@@ -5,8 +5,6 @@ the old member ids and often the old cluster id. Or someone resets or restores o
 be the best one, and a repair would discard the better data, so nothing is done until the operator has seen both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Translates the host names in run manifests, which another workstation's inventory may have written."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from hashlib import blake2b

@@ -5,8 +5,6 @@ as with Kubespray's etcd1 and etcd2. An instance keeps its name, unless it was c
 that one gets the inventory's name again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover import runtime

@@ -1,7 +1,5 @@
 """What is left of an interrupted reset, reseed or undo after further failures, and whether it can or must be resumed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """What the members report about their leader."""
 
-from __future__ import annotations
-
 from fleetrecover.cluster.members import members_of_live_list
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.facts import NodeFacts, Survey

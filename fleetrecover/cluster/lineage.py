@@ -8,8 +8,6 @@ therefore records its snapshot's position and the cluster it created (`facts.Res
 leads back from the serving cluster.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace

@@ -1,7 +1,5 @@
 """Questions about Raft logs alone. The survivor proof is built on these; other code asks a `Replica`."""
 
-from __future__ import annotations
-
 from fleetrecover.etcd.log import Log
 
 

@@ -1,7 +1,5 @@
 """The cluster's members, their quorum, and the inventory host on which each one runs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """What keeps etcd from running on a host, whatever its data, or a run from working there."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The options and the run's state that a recovery is planned with, and the remedies that `recover` can apply."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 

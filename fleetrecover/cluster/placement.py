@@ -5,8 +5,6 @@ another id ("ID mismatch"). Such a member is heard only over connections that it
 misplaced members never hear each other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

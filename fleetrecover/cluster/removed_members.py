@@ -1,7 +1,5 @@
 """Removed members that have come back with their old data, and the split brain that they can cause."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ A question about one copy is a property of `Replica`. "Does A have data that B l
 positions are comparable only up to the fork point: `lineage` supplies the replica to compare with there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from enum import Enum, Flag, auto

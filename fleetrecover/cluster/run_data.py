@@ -1,7 +1,5 @@
 """What a run has done to a node's member, and where its data is: in the data directory, or in the run's backup."""
 
-from __future__ import annotations
-
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.facts import RESTORE, NodeFacts, Role, RunDir
 

@@ -1,7 +1,5 @@
 """A run as all nodes show it: its kind, its state, its files, and which run is still open."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto

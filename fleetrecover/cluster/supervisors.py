@@ -1,7 +1,5 @@
 """The programs that start a member's etcd on their own: systemd units, the kubelet, swarm and others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import own_instance_name

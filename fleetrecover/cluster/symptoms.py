@@ -3,8 +3,6 @@
 A busy member that serves has no such cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from ipaddress import ip_address
 

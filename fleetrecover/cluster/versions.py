@@ -1,7 +1,5 @@
 """The etcd version of a member's program and of its data, and the flags that each version takes."""
 
-from __future__ import annotations
-
 import re
 
 from fleetrecover.cluster.instances import own_container

@@ -1,7 +1,5 @@
 """Parse certificates. This imports cryptography, which is slow, so import it only where it is needed."""
 
-from __future__ import annotations
-
 import base64
 import re
 

@@ -4,8 +4,6 @@ Each script checks the state first and is idempotent: if the work is already don
 is refused with one of the exit codes below, and nothing is changed.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Reads that show whether a long operation on a node is making progress."""
 
-from __future__ import annotations
-
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.shell import quote

@@ -4,20 +4,16 @@ A Probe may be repeated freely. An Action is never repeated without probing the 
 lock, so a controller that was suspended while another took over can no longer write.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from fleetrecover import limits
 from fleetrecover.commands import busy
 from fleetrecover.commands.shell import quote
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import parse_or_raise_format_error
-
-T_co = TypeVar("T_co", covariant=True)
 
 WAITING = "waiting"
 """The output of an action that has asked another program for a change, which that program has not made yet."""
@@ -38,19 +34,19 @@ MAY_RUN_STILL = (TIMED_OUT, BUSY)
 
 
 @dataclass(frozen=True)
-class Probe(Generic[T_co]):
+class Probe[T]:
     """A read: a command, and a pure function from its result to a value.
 
     `parse` receives the result only if its exit code is accepted. Any malformed output is a FormatError.
     """
 
     command: Command
-    meaning: Callable[[Result], T_co]
+    meaning: Callable[[Result], T]
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "command", replace(self.command, in_place=True))
 
-    def parse(self, result: Result) -> T_co:
+    def parse(self, result: Result) -> T:
         """Parse a result. Raises only FormatError."""
         return parse_or_raise_format_error(self.command.name, lambda: self.meaning(result))
 

@@ -1,7 +1,5 @@
 """Commands of a revision bump: patch a copy's database, wait for a copy to apply its log, and hash a copy's keys."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

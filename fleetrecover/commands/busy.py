@@ -7,8 +7,6 @@ the number of seconds after which the node kills the script. Any script removes 
 previous version stored `PID-BORN` in hold/busy, which is also checked.
 """
 
-from __future__ import annotations
-
 import math
 import posixpath
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Reads of what etcd depends on: the kubelet or engine that starts it, kubeadm's certificates, its user and its address."""
 
-from __future__ import annotations
-
 import base64
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Exit codes with which a write script refuses an unexpected state. Nothing is changed in that case."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 OCCUPIED = 65

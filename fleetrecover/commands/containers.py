@@ -3,8 +3,6 @@
 `cli` is that program. Each write checks the state first and is idempotent, like those in `actions`.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Find the containers and processes that use etcd's data. The same lines guard each move, and tell the survey of it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

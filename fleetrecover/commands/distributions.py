@@ -1,7 +1,5 @@
 """The files of a k3s or RKE2 server around its etcd data: configuration, certificates, credentials and token."""
 
-from __future__ import annotations
-
 import base64
 import posixpath
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ and up to 10 s with only two members. That time is wasted if there is known to b
 optimization: a member that misses the message, or gets it too early, campaigns by itself. See docs/design.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 

@@ -1,7 +1,5 @@
 """Environment variables that tell a script how it got its permissions (see `login_shell`)."""
 
-from __future__ import annotations
-
 LOGIN = "FLEETRECOVER_LOGIN"
 """In a root shell started through the container runtime: the PID of the script's SSH session."""
 THROUGH = "FLEETRECOVER_THROUGH"

@@ -6,8 +6,6 @@ set those variables, and etcdctl 3.4 and later fails if a flag shadows one, even
 "conflicting environment variable").
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from collections.abc import Sequence

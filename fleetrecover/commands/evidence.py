@@ -1,7 +1,5 @@
 """Reads of a node's condition: its last writes, its certificates, and the peers that it can reach."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import math

@@ -3,8 +3,6 @@
 Keys and values go to etcdctl's standard input, never on a command line.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Parse the output of a container runtime's `inspect`, and a run's `containers.json`, which has the same shape."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Remote commands that keep snapshots from being deleted by another program, or by another host."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Sequence

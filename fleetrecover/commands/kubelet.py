@@ -1,7 +1,5 @@
 """Restart a host's kubelet, kill the API server that it waits for, and read what decides about both."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from fleetrecover import bounds, limits

@@ -3,8 +3,6 @@
 Credentials stay on the host, and are never printed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass, field

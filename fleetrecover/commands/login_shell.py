@@ -15,8 +15,6 @@ group without sudo therefore becomes root through one short-lived container per 
   runtime kills the script, like a dropped connection.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

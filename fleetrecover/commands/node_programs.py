@@ -6,8 +6,6 @@ command that lacks a required program is not run, and exits with `NO_PROGRAM`. A
 here, or each script asks for it with `command -v`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

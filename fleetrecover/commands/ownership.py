@@ -4,8 +4,6 @@ busybox's chown and chmod have no `--reference`, so owners and modes are read wi
 owner differs, because a filesystem may refuse it even when nothing would change.
 """
 
-from __future__ import annotations
-
 from fleetrecover.commands.shell import quote
 
 

@@ -4,8 +4,6 @@ A node needs no `unzip`: a zip entry's deflate stream, between a gzip header and
 (RFC 1952). The node gets only offsets, so no name inside an archive can become a path.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

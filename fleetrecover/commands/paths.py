@@ -1,7 +1,5 @@
 """The paths of a run's files on a node. See docs/design.md."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Hosts rarely have SSH access to each other, but they do reach each other's peer 
 While etcd is stopped, `openssl` can use both. Each side verifies the other as etcd would, and the receiver only receives.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass

@@ -1,7 +1,5 @@
 """Test a member's ports: listen on a joiner's before it is added, and ask who answers on those of an unseen member."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The pieces of shell that find a static pod's engine, directories and containers."""
 
-from __future__ import annotations
-
 from fleetrecover import limits
 from fleetrecover.commands.codes import KUBELET_LOST
 from fleetrecover.commands.shell import define_shell_function, load_node_script

@@ -18,8 +18,6 @@ script stops the kubelet (which stops no container), stops etcd gracefully, and 
 always does. After an interruption, the marker file KUBELET tells the next script to start the kubelet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@ A probe's script prints `key=value` lines or the requested bytes. Nodes are not 
 and raises FormatError for the rest, and a node's output never goes into a script unquoted.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 import struct

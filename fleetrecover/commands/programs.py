@@ -1,7 +1,5 @@
 """etcd's binaries on a host, referred to like an image: `/usr/local/bin/etcd:v3.5.30`."""
 
-from __future__ import annotations
-
 import posixpath
 
 from fleetrecover import bounds, limits

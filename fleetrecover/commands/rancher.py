@@ -1,7 +1,5 @@
 """Probes for the etcd in Rancher's single container. `runtime/rancher_container.py` lists where each version keeps it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from fleetrecover import limits

@@ -1,7 +1,5 @@
 """Remote commands that restore a snapshot, test the result, and stop and start the containers that depend on etcd."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 The directory grows in `partial/` and is renamed to `salvaged/` when it is complete. The reseed reads it from there.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Set
 

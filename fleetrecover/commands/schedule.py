@@ -1,7 +1,5 @@
 """Remote commands that install, inspect and remove the snapshot schedule."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Find the etcds of a host that no inventory describes yet."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from fleetrecover import limits

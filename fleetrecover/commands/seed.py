@@ -4,8 +4,6 @@ It is built in `partial/`, renamed to `work/` once verified, and installed from 
 separate copy, `booted/`, which is then discarded.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 

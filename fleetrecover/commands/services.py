@@ -16,8 +16,6 @@ An instance's id is its unit's name, or `UNIT+RANDOM` if a run created it. The v
 instance a unit is running. An isolated copy has its own unit, in /run, and its own network namespace.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 

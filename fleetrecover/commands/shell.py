@@ -4,8 +4,6 @@ The scripts run on dash, bash and busybox's ash. A shell script cannot contain a
 instead of losing the text after it.
 """
 
-from __future__ import annotations
-
 import pkgutil
 import posixpath
 import re

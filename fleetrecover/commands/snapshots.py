@@ -3,8 +3,6 @@
 Nodes send file names in hexadecimal, because they may contain anything. They go into a script only through `quote`.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping, Sequence

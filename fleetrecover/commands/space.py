@@ -4,8 +4,6 @@
 subvolume. One of them may be a volume whose server is off.
 """
 
-from __future__ import annotations
-
 from fleetrecover import limits
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.codes import NO_SPACE

@@ -1,7 +1,5 @@
 """Find what else would start a container: systemd units, the scripts that they run, and cron."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import replace

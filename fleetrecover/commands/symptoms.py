@@ -1,7 +1,5 @@
 """Reads of how a member is doing: its recent log, its flush times, its callers, why it stops, and the owners of its files."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The writes of a trial: a copy beside the data, and its removal. The data itself is only read."""
 
-from __future__ import annotations
-
 import posixpath
 
 from fleetrecover import limits

@@ -6,8 +6,6 @@ Restart=, boot, another unit) and logs the reason. `systemctl mask` is not enoug
 drop-in, for the release.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

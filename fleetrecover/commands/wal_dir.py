@@ -8,8 +8,6 @@ because it would create a new WAL beside the old database.
 The functions return no lines if etcd has no separate WAL directory.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 

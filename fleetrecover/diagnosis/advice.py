@@ -1,7 +1,5 @@
 """Advice that several rules share: on missing containers, alarms, commands for a host, permissions and the inventory."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

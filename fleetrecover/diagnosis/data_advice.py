@@ -1,7 +1,5 @@
 """Advice for hosts whose data conflicts: which copy to continue from, and how to back up the others."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection, Iterable, Sequence
 from shlex import quote

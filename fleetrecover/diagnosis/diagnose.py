@@ -7,8 +7,6 @@ survivor is considered before we know that no member reports a leader and that e
 has already moved data fixes the survivor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

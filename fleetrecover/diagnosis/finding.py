@@ -1,7 +1,5 @@
 """Findings, and the types that declare their text and their consequences."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum

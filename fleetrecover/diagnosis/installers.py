@@ -1,7 +1,5 @@
 """How RKE, Rancher and kubeadm bring a host back. Only they make it a Kubernetes node: `recover` adds etcd alone."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 from pathlib import Path

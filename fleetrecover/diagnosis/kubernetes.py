@@ -1,7 +1,5 @@
 """Judge the Kubernetes API servers that use this etcd cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 

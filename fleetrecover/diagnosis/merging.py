@@ -1,7 +1,5 @@
 """Let hosts with the same reason, or the same advice, share one finding."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The lines that move etcd to the new addresses of its hosts. fleetrecover edits no definition and issues no certificate."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 

@@ -1,7 +1,5 @@
 """Diagnose a cluster that has a quorum: whether it has the newest data, and which members need repair."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from shlex import quote

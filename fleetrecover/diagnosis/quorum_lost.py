@@ -1,7 +1,5 @@
 """Diagnose a cluster without a quorum: whether every voter is accounted for, who survives, and whether a start is enough."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """What fills a quota that compaction cannot free, and the two ways out. Only the operator deletes keys."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 

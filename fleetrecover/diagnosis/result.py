@@ -1,7 +1,5 @@
 """The result of a diagnosis."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 

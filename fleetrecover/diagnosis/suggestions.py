@@ -1,7 +1,5 @@
 """The commands that advice suggests. They are values until they are printed, and they quote their own arguments."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass, replace

@@ -1,7 +1,5 @@
 """Verify that the cluster is healthy and that nothing harmful is left over. It uses a fresh survey, never the record of a run."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace

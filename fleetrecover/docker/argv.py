@@ -11,8 +11,6 @@ Two things a spec can hold do not fit on a command line, or would be visible the
 Source of the grammar: docker/cli `cli/command/container/opts.go`, spf13/pflag.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import json

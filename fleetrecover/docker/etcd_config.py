@@ -1,7 +1,5 @@
 """Which containers run etcd, and changes to its settings in a container's command that keep everything else as written."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

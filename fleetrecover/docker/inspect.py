@@ -1,7 +1,5 @@
 """Convert Docker's or Podman's inspect document to a ContainerSpec."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

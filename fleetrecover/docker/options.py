@@ -6,8 +6,6 @@ health check, security options, devices by CDI name) is handled by name in `spec
 Sources: docker/cli `cli/command/container/opts.go` (1.13 to 28), moby `api/types/container/{config,hostconfig}.go`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any

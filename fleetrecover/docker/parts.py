@@ -1,7 +1,5 @@
 """The structured values a container's settings are made of; frozen, hashable, and each with its one text form."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

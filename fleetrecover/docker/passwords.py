@@ -1,7 +1,5 @@
 """Find and mask the passwords in a container's definition."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -8,8 +8,6 @@ Inspected through that socket, it has Docker's format and is read as a Docker co
 Source: podman 4.3 `libpod/container_inspect.go`, `libpod/define/container_inspect.go`, and inspect output of 4.3.1.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

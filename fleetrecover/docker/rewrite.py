@@ -9,8 +9,6 @@ The rule that must never be broken is checked in `require_isolated_if_forced` an
 flag is never on a container that has a network or a restart policy.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Mapping

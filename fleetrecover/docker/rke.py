@@ -1,7 +1,5 @@
 """RKE1's standard etcd container, for a host that has none (rancher/rke, cluster/plan.go, BuildEtcdProcess)."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ The image's own inspect document distinguishes inherited values from given ones.
 that the daemon merges them with the image again by the rules of moby's `daemon/commit.go: merge`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace

@@ -3,8 +3,6 @@
 Sources: go-units `RAMInBytes` (sizes are powers of 1024), Go's `time.ParseDuration`, docker/cli `opts/`.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import re

@@ -4,8 +4,6 @@ It combines the diagnosis with the verification of all hosts: a fault that eithe
 also builds the plan, so that it never suggests a `recover` that would be refused or would do nothing.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.members import live_members

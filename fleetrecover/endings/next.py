@@ -7,8 +7,6 @@
 5. what can wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ They are made from the last survey and from each failure's own advice, never fro
 same command is named again only if it can now get further, or after the step that lets it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

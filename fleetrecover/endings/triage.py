@@ -3,8 +3,6 @@
 That follows from what a finding's type declares, from its severity and from its host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

@@ -19,8 +19,6 @@ Nothing is read but through a callable that is given a batch of ranges, so a rem
 round trip; `read_db_facts` needs about five batches whatever the size of the database.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

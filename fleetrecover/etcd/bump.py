@@ -8,8 +8,6 @@ The two keys exist only after a first compaction, and `meta` is normally stored 
 room for them. So the bucket gets a page of its own at the end of the file. No other page moves. `bbolt` describes the format.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from fleetrecover.errors import FormatError

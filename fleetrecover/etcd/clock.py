@@ -4,8 +4,6 @@ A Lease is stored as `k8s\\0` and a runtime.Unknown (k8s.io/api/coordination/v1/
 client's, taken before it sent the write, so each node's clock is only one opinion.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from array import array

@@ -5,8 +5,6 @@ Only the others are read. An interrupted transaction may in turn have overwritte
 structure is ignored, and one that holds later writes than the database is checked against the WAL.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import pairwise

@@ -10,8 +10,6 @@ Sources: etcd `etcdmain/config.go` (3.2 to 3.6), Go's `flag` package, etcd `pkg/
 `EtcdConfig.parse_for_reading` is for knowing what runs, and sees through wrappers and files.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterable, Mapping

@@ -4,8 +4,6 @@ With that file etcd ignores every other flag and variable. The keys are the flag
 sockets (etcd `embed/config.go`; `etcd.conf.yml.sample`), and durations are nanoseconds there.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

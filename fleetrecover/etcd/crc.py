@@ -5,8 +5,6 @@ checksum to the next call, which is what the `crc32c` package does. It has a C c
 from 1 KB on) and reads any buffer without copying it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from typing import Any

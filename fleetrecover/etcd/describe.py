@@ -1,7 +1,5 @@
 """An Inspection as JSON, for programs, and as text, for people."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from fleetrecover.etcd.bbolt import DbFacts

@@ -5,8 +5,6 @@ An entry is raftpb.Entry {1 type, 2 term, 3 index, 4 data}. The data of an ordin
 it is raftpb.ConfChange, which `membership` reads.
 """
 
-from __future__ import annotations
-
 import re
 
 from fleetrecover.errors import FormatError

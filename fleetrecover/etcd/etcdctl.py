@@ -4,8 +4,6 @@ It is Go's encoding/json over the protobuf messages: 64-bit ids are plain JSON n
 them ruins them), and fields of value zero are left out. All functions take standard output and raise FormatError.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass

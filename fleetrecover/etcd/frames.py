@@ -5,8 +5,6 @@ the end of the file, or a record that contains a 512-byte sector of zeros (`isTo
 server/wal/repair.go, v3.5.16).
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable, Iterator
 

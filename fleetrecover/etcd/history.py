@@ -5,8 +5,6 @@ mvccpb.KeyValue {1 key, 2 create revision, 3 mod revision, 4 version, 5 value, 6
 rows are kept in a file and indexed in SQLite, so memory does not grow with them.
 """
 
-from __future__ import annotations
-
 import hashlib
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping

@@ -9,8 +9,6 @@ Memory is one bit for each page, plus the state of the keys that the caller asks
 `commands.salvage.verify_tree_and_read_rows` applies the same rules on a host, so a new rule belongs in both.
 """
 
-from __future__ import annotations
-
 import heapq
 import struct
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set

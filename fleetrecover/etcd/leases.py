@@ -4,8 +4,6 @@ Formats: the bucket `lease` has leasepb.Lease {1 id, 2 TTL}, and the bucket `key
 `commands/scripts/leased-keys.pl` does the same on a host.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ This is the only module here that opens files, and only for reading. It detects 
 directory (with or without `member/`), a WAL directory, a segment, a database, a `.snap` file or a snapshot.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

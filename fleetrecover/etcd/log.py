@@ -3,8 +3,6 @@
 Names are etcd's own. Indexes, terms and ids are integers.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_right
 from collections.abc import Mapping

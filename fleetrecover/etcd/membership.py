@@ -11,8 +11,6 @@ downgrades. Raft's configuration still comes from the snapshot and log. 3.7 take
 (server/etcdserver/bootstrap.go, v3.7.1, buildConfStateFromV3store). `stores` compares the two.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping, Sequence

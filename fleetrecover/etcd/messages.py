@@ -1,7 +1,5 @@
 """The one message of Raft that we send. Source: etcd's raft/raftpb/raft.proto, the same from 3.3 to 3.7."""
 
-from __future__ import annotations
-
 from fleetrecover.etcd.protobuf import encode_varint
 
 TIMEOUT_NOW = 14

@@ -10,8 +10,6 @@ Numbers are little endian.
 The reader gets the same `Log` from an outline as from the whole segment: tests/etcd/test_outline.py.
 """
 
-from __future__ import annotations
-
 import mmap
 import struct
 from array import array

@@ -4,8 +4,6 @@ Every runtime prints one line for each record, oldest first and across restarts.
 runtime received it, if it keeps one. Where a host has more than one log for its etcd, NEXT_LOG separates them.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import UTC, datetime

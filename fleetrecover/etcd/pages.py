@@ -1,13 +1,10 @@
 """bbolt's pages and the walk through its tree (etcd-io/bbolt, page.go and bucket.go)."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import zip_longest
-from typing import TypeVar
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
@@ -65,10 +62,7 @@ ReadPages = Callable[[Ranges], Sequence[bytes]]
 """Given (offset, size) pairs, return the bytes of each; shorter where the file ends."""
 
 
-T = TypeVar("T")
-
-
-Plan = Generator[list[tuple[int, int]], Sequence[bytes], T]
+type Plan[T] = Generator[list[tuple[int, int]], Sequence[bytes], T]
 """A read in progress: it yields the ranges that it needs next, is sent their bytes, and returns its result."""
 
 
@@ -368,7 +362,7 @@ class PageTree:
                     yield page
 
 
-def run_read_plan(plan: Plan[T], read: ReadPages) -> T:
+def run_read_plan[T](plan: Plan[T], read: ReadPages) -> T:
     """Run a plan to its end. Raises FormatError when `read` does not return one answer for each range."""
     try:
         wanted = next(plan)

@@ -4,8 +4,6 @@ Any intact database of a cluster's history, with an unbroken WAL from its consis
 replay. `salvage.py` finds the pair; these values describe it.
 """
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 

@@ -4,8 +4,6 @@ The wire format is that of protobuf.dev/programming-guides/encoding; etcd writes
 order of field numbers. Readers here accept any order and skip fields that they do not know, as etcd does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

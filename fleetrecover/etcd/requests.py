@@ -10,8 +10,6 @@ TxnRequest {1 compare, 2 success, 3 failure}; RequestOp {1 range, 2 put, 3 delet
 The WAL holds requests, not their results. A request counts as missing only if it would certainly have changed the database.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field

@@ -3,8 +3,6 @@
 Files are read through callables, so the same code serves a host's files and a local copy. One WAL segment is held at a time.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math

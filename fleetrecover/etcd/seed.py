@@ -15,8 +15,6 @@ What has to be changed in the bytes, and no more (found on etcd 3.3.25 to 3.7.1;
 The new term must be above every term that any member has ever known: nobody has voted in it, so having no vote is true.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

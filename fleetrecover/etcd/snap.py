@@ -5,8 +5,6 @@ raftpb.Snapshot {1 data, 2 metadata {1 conf state, 2 index, 3 term}}, whose data
 `%016x-%016x.snap`, term first. `*.snap.db` beside it are databases received from a leader, another format.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ so a size that leaves 32 means that the last 32 bytes are the checksum. A copied
 `snapshot status` does not verify the checksum, `snapshot restore` does.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass, field

@@ -1,7 +1,5 @@
 """The versions of keys that a database stores in its bucket `key`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 

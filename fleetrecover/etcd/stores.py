@@ -12,8 +12,6 @@ written and never read. What 3.5 left wrong there is noticed when 3.6 reads it (
 - a member that is *missing*.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from fleetrecover.errors import FormatError

@@ -1,7 +1,5 @@
 """Read the symptoms of the last minutes from etcd's log, and its flush times from its metrics."""
 
-from __future__ import annotations
-
 import heapq
 import re
 from collections import Counter

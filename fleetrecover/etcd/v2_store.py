@@ -3,8 +3,6 @@
 A request to it is a raw Request {1 id, 2 method, 3 path, 5 dir}. The paths of clients begin with `/1`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any

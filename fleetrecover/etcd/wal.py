@@ -15,8 +15,6 @@ invalid record is corruption. etcd would not start on such a log, and it cannot 
 `frames.classify_torn_or_corrupt` distinguishes the two.
 """
 
-from __future__ import annotations
-
 import re
 from array import array
 from bisect import bisect_right

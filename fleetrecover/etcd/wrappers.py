@@ -6,8 +6,6 @@
   the container's `ETCD_…` variables and the flags after the word `etcd`, or those of the etcd process while it runs.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping, Sequence

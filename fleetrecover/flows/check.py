@@ -1,7 +1,5 @@
 """`check`: survey one or many clusters and report what would block a recovery. Read-only."""
 
-from __future__ import annotations
-
 import queue
 import threading
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ The members are only read. A replay counts only if it arrives at that member's o
 snapshot pairs with the WAL, the history is what the running cluster has not compacted.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import sqlite3

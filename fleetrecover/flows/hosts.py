@@ -1,7 +1,5 @@
 """`fleetrecover hosts`: show the resolved SSH settings of each host in the inventory, without connecting."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

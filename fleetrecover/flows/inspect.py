@@ -1,7 +1,5 @@
 """`inspect`: identify and read a local path, including snapshot archives of RKE, Rancher and `snapshot save`."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a recovery and a restore read for their last screen, once etcd is verified: Kubernetes and schedules."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection
 from dataclasses import replace

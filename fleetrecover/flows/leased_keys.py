@@ -5,8 +5,6 @@ a new lease, and acts as if nothing had happened. Revoking the leases would not 
 A failure to read never blocks a run, and is shown as unknown.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable
 from dataclasses import replace

@@ -4,8 +4,6 @@ The following surveys record them as failed, without querying them. They are pla
 the plan that a second `recover --dead` would make. `planning.failed_hosts` decides when that is safe.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast

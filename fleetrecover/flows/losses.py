@@ -6,8 +6,6 @@ member that missed a recovery come from `lost_writes.py`. The keys of etcd's v2 
 salvage list them from the WAL.
 """
 
-from __future__ import annotations
-
 import posixpath
 import sqlite3
 from collections.abc import Iterable, Sequence

@@ -3,8 +3,6 @@
 The database is copied to this machine and its WAL replayed to the end, because a power cut leaves the last writes only there.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Find etcd's definition for hosts of which none has an etcd, and check that the hosts can run it."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace

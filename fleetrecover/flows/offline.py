@@ -5,8 +5,6 @@ snapshots. docs/design.md describes the format. `schema` is incremented whenever
 file.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The places where RKE leaves etcd's settings, image and certificates. A recovery and a restore try them in the same order."""
 
-from __future__ import annotations
-
 import io
 import posixpath
 import re

@@ -3,8 +3,6 @@
 If the node has no etcd left, the command is derived from another node's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -3,8 +3,6 @@
 Each run has its own rules for leaving out a host that fails, and passes them in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 

@@ -9,8 +9,6 @@ verified only if another member's has the same content. Otherwise its WAL is rep
 else it stays unverified. Its own previous transaction is no witness: etcd replaces that one as soon as it starts.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Generator, Hashable, Iterator, Set
 from contextlib import ExitStack, closing, contextmanager
@@ -633,7 +631,7 @@ def _open_candidate_databases(
     options: RecoverOptions,
     cache: ReadCache,
     on_rejected: Callable[[Base, str], None],
-) -> Generator[Database, None, None]:
+) -> Generator[Database]:
     """Yield the databases from elsewhere, one at a time: the file of `--base`, other members', then the hosts' snapshots."""
     members = [each for each in survey.nodes if each is not node and each.is_accessible and each.db and not each.pair]
     # One unverified database is no better than another.

@@ -10,8 +10,6 @@ A Flow supplies the survey, the comparison of two surveys and the work. recover,
 - A run that stops is surveyed once more, and its error is worded from that survey by `endings.run_advice`.
 """
 
-from __future__ import annotations
-
 import getpass
 import os
 import secrets
@@ -22,7 +20,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import UTC, datetime, timedelta
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.apply.blocked_starts import BlockedStarts
@@ -55,8 +53,6 @@ from fleetrecover.survey.status import probe_which_members_commit
 from fleetrecover.util.run_names import parse_run_start_time
 from fleetrecover.util.signals import Terminated
 
-P = TypeVar("P")
-R = TypeVar("R")
 CHANGED = _("the cluster changed while you reviewed the plan; nothing was changed")
 """The error message for a second survey that differs from the first."""
 
@@ -74,7 +70,7 @@ class Environment:
 
 
 @dataclass(frozen=True)
-class Observation(Generic[P]):
+class Observation[P]:
     """A survey, the id of the run that it is for, and the plan made from it."""
 
     survey: Survey
@@ -84,7 +80,7 @@ class Observation(Generic[P]):
 
 
 @dataclass(frozen=True)
-class NothingToDo(Generic[R]):
+class NothingToDo[R]:
     """The outcome of a survey that leaves nothing to do. `result` is the flow's result."""
 
     result: R
@@ -116,7 +112,7 @@ class RunHandle:
         )
 
 
-class Flow(ABC, Generic[P, R]):
+class Flow[P, R](ABC):
     """One kind of run."""
 
     command: str
@@ -164,7 +160,7 @@ class Flow(ABC, Generic[P, R]):
         return FinalState(survey=take_survey(env.fleet, env.transport, logs=False))
 
 
-def run_flow(flow: Flow[P, R], env: Environment) -> R:
+def run_flow[P, R](flow: Flow[P, R], env: Environment) -> R:
     """Run a flow from its first survey to its end.
 
     Raises Refused, Undetermined, Held or InputError before any change, and StoppedPartWay or CheckFailed after.
@@ -200,7 +196,7 @@ def run_flow(flow: Flow[P, R], env: Environment) -> R:
             raise
 
 
-def _add_cluster_state_to_error(error: FleetRecoverError, flow: Flow[P, R], env: Environment, run: str) -> None:
+def _add_cluster_state_to_error[P, R](error: FleetRecoverError, flow: Flow[P, R], env: Environment, run: str) -> None:
     """Give the error that has stopped a run the state of the cluster, and the advice that fits it."""
     try:
         last = flow.survey_after_stop(env)
@@ -212,12 +208,12 @@ def _add_cluster_state_to_error(error: FleetRecoverError, flow: Flow[P, R], env:
     error.args = (error.message,)
 
 
-def _is_survey_still_fresh(flow: Flow[P, R], surveyed_at: float) -> bool:
+def _is_survey_still_fresh[P, R](flow: Flow[P, R], surveyed_at: float) -> bool:
     """Return whether the first survey still shows the nodes as they are: it was just taken, and no prompt came after it."""
     return flow.unasked and time.monotonic() - surveyed_at < limits.JUST_SEEN
 
 
-def _apply_and_record(flow: Flow[P, R], observation: Observation[P], env: Environment, token: str) -> R:
+def _apply_and_record[P, R](flow: Flow[P, R], observation: Observation[P], env: Environment, token: str) -> R:
     """Apply the plan between the journal's `begin` and `end` records. The nodes must be locked with `token`."""
     begin = {**flow.build_begin_record(observation), **losses_field(observation.losses)}
     with open_run_journal(env.fleet.cluster, observation.run, flow.command, begin, flow.stopped) as journal:

@@ -1,7 +1,5 @@
 """The deletions in a history: what was deleted in one go, and all that went because of it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace

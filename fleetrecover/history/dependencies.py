@@ -1,7 +1,5 @@
 """What an object needs when it comes back: a workload's claims, Secrets and ConfigMaps, a volume's claim, and its owner."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 

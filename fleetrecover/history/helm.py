@@ -4,8 +4,6 @@
 `--keep-history` it sets the newest to `uninstalled` instead (pkg/action/uninstall.go).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Find an object in a history by what a kubectl user types, and list its versions."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass, replace
 
 from fleetrecover.errors import Refused, UsageError

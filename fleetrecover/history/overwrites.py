@@ -1,7 +1,5 @@
 """The overwrites in a history: updates that changed an object's content, and not only its status."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Deletions that recur: a network plugin or a CI system keeps creating and deleting objects with names of one pattern."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """The removal of each single key in a history: when it began, which other removal caused it, and whether it is routine."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

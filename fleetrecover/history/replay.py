@@ -7,8 +7,6 @@ Roles are not evaluated, so a write that etcd denied to a known user is applied 
 been compared with a member's database: see test_a_denied_write_makes_the_replay_differ_from_the_member.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Iterator, Sequence
 from enum import IntEnum

@@ -3,8 +3,6 @@
 The format is in `bbolt.py`. The trees are built bottom-up from sorted rows, so only the first key of each page is held.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain

@@ -4,8 +4,6 @@ A terminating object still works, so doing nothing is safe. A step that lets one
 it back, and only after its cost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass
 

@@ -1,7 +1,5 @@
 """The hosts that an inventory has only as a comment, as `init` writes those that may belong to the cluster."""
 
-from __future__ import annotations
-
 import re
 
 from fleetrecover import bounds

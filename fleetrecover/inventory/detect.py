@@ -1,7 +1,5 @@
 """Detect the format of an inventory file or directory, and pass it to the right reader."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """A draft inventory, and its TOML text."""
 
-from __future__ import annotations
-
 import json
 import re
 import unicodedata

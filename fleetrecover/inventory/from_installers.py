@@ -8,8 +8,6 @@
 Both tools log in as root by default, and use sudo for any other user.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence

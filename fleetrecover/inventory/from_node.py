@@ -1,7 +1,5 @@
 """Draft an inventory from one node's view of the cluster's members."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from ipaddress import ip_address

@@ -6,8 +6,6 @@ camel case, below `currentState.rkeConfig`). Rancher's clusters have the same be
 `nodes` only where they were imported from RKE.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ The dataclasses of model.py are the schema: their fields, types and defaults def
 file, the table, the key, the problem and the fix.
 """
 
-from __future__ import annotations
-
 import difflib
 import ipaddress
 import os

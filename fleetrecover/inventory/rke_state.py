@@ -1,7 +1,5 @@
 """Read the settings of the etcd containers from RKE's state file (rancher/rke, types/rke_types.go)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Detect misspelled inventory keys, which would otherwise be silently ignored."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Iterable, Sequence
 

@@ -5,8 +5,6 @@ The same rules compare two versions (`list_changed_parts`) and write an earlier 
 that stay (`live_fields.py`). `kind` is the plural, and empty for a key that is not Kubernetes'.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What a CustomResourceDefinition demands of its resources. The API server checks that on a write, and etcd does not."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

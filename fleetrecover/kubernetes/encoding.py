@@ -4,8 +4,6 @@ Built-in kinds are `k8s\\0` and a runtime.Unknown, with the field numbers of gen
 Custom resources are JSON. An encrypted value is `k8s:enc:PROVIDER:VERSION:KEY:` and cannot be read.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Traffic and maintenance rely on these by now, and the manifest that made the earlier version did not ask for the old ones.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What replacing one database with another changes, in the terms of Kubernetes. It holds names only, never values."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field

@@ -1,7 +1,5 @@
 """The few fields of a stored Kubernetes object that decide how it can be brought back."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

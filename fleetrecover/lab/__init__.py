@@ -27,8 +27,6 @@ Users: root, `ops` (may `sudo -n`), `nosudo`; all with the lab's key.
 Layers: `fleet` (Lab) → `host` → `system`; pure: `layout`, `files`, `rke`; programs: `apt` → `packages` → `image`.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """What a kind of host may do on the lab's hosts. `hosts.Hosts` implements it."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path

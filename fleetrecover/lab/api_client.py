@@ -1,7 +1,5 @@
 """A client of the lab's Kubernetes API server, and a watcher that behaves like an informer."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import threading

@@ -3,8 +3,6 @@
 Nothing is installed, and this machine's package lists stay as they are. Only its configured mirrors are used.
 """
 
-from __future__ import annotations
-
 import email
 import os
 import re

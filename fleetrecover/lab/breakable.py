@@ -1,7 +1,5 @@
 """`Breakable`: inject and clear faults on a lab's hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from fleetrecover.lab import host, system, worker

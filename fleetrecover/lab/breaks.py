@@ -1,7 +1,5 @@
 """The faults of `lab break`, one function each. They use only operations that every kind of lab host has."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -3,8 +3,6 @@
 It bypasses SSH, Docker and etcdctl, so its record of acknowledged writes is independent of the tool under test.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Packages from conda-forge, for programs that the distribution does not have in the version that the lab needs."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Sequence

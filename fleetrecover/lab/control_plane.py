@@ -4,8 +4,6 @@ On Docker they run in containers with RKE1's names, and the API server is given 
 kubeadm writes their manifests, and the API server uses the local member. There is no scheduler, so pods stay Pending.
 """
 
-from __future__ import annotations
-
 import base64
 import shlex
 from collections.abc import Mapping, Sequence

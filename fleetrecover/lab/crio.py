@@ -4,8 +4,6 @@ Debian has neither CRI-O nor a kubelet, and both are real here: $FLEETRECOVER_LA
 `crictl`, $FLEETRECOVER_LAB_KUBELET a kubelet.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

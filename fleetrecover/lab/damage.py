@@ -1,7 +1,5 @@
 """Damage the files of a stopped member the way a power cut does on a disk that ignores flushes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from fleetrecover.errors import InputError

@@ -1,7 +1,5 @@
 """A lab host that runs Debian's `etcd-server` package: its unit as shipped, with `User=etcd` and the alias `etcd2.service`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.lab import kubespray

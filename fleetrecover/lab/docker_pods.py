@@ -1,7 +1,5 @@
 """A lab host as kubeadm set it up before Kubernetes 1.24: dockerd, a real kubelet with dockershim, and etcd as a static pod."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ and the drill knows which member led, so all of them must survive. The recovery 
 "best available" if too few WALs remain to prove it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The text of every file that makes a host: boot script, sshd's configuration, users, inventory. Pure."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass

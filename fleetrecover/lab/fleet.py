@@ -1,7 +1,5 @@
 """`Lab`: build, inspect and remove a lab."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 import shutil

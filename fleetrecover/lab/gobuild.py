@@ -5,8 +5,6 @@ checksum. etcd's commands are built as they are: `etcdutl` has its entry point i
 could not call it. `go` itself fetches what is pinned, from where this machine's Go is set up to fetch.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

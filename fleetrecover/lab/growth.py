@@ -4,8 +4,6 @@ etcd derives the cluster's ID from its initial members. Only in a cluster that w
 same ID again, so that it rejects its former peers without a "cluster ID mismatch".
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from fleetrecover.etcd.membership import FORGETS_PROMOTIONS, PROMOTION_SINCE

@@ -1,7 +1,5 @@
 """One host of the lab: its disk, its files, its namespaces, its cable."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

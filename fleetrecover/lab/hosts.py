@@ -1,13 +1,10 @@
 """`Hosts`: the current state of a lab's hosts, and access to them without SSH."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import TypeVar
 
 from fleetrecover.errors import InputError
 from fleetrecover.lab import host, rke
@@ -20,7 +17,6 @@ from fleetrecover.lab.system import LabError, run_program, wait_until
 from fleetrecover.language import _
 
 Progress = Callable[[str], None]
-T = TypeVar("T")
 
 
 def discard_progress(_: str) -> None:
@@ -167,7 +163,7 @@ class Hosts:
             raise LabError(_("{name} is powered off", name=name), hint=f"fleetrecover lab break {name} power-on")
         return pid
 
-    def _run_on_hosts(self, work: Callable[[HostSpec], T], names: Iterable[str] | None = None) -> list[T]:
+    def _run_on_hosts[T](self, work: Callable[[HostSpec], T], names: Iterable[str] | None = None) -> list[T]:
         """Run `work` on the hosts (default: all) in parallel. The first failure is raised after all have finished."""
         specs = [self._find_host_spec(name) for name in names] if names is not None else list(self._state.hosts)
         with ThreadPoolExecutor(max_workers=max(1, len(specs))) as pool:

@@ -1,7 +1,5 @@
 """Container images without a registry: a tar for `docker import`, made of a program and the libraries it links to."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

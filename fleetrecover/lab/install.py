@@ -8,8 +8,6 @@ The lab runs its own sshd and dockerd in namespaces. While apt runs, /usr/sbin/p
 starting the machine's own. An existing policy file is left unchanged.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -3,8 +3,6 @@
 To add a kind, implement `HostKind` and list it in KINDS.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import socket

@@ -1,7 +1,5 @@
 """Static pod manifests, written on a lab host by the real kubeadm."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import yaml

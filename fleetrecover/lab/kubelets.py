@@ -4,8 +4,6 @@ A lab with `--kubernetes-version` has the real kubelet of that version, and a ho
 one runs standalone. If ALONE exists on the host, it is given an apiserver that never responds.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -5,8 +5,6 @@ Pure, but for `fetch_etcd_binaries`.
 This follows Kubespray's templates `etcd-host.service.j2` and `etcd.env.j2` with their default values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

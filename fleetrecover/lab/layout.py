@@ -1,7 +1,5 @@
 """The names, addresses and paths of a lab, all derived from its directory."""
 
-from __future__ import annotations
-
 import hashlib
 import ipaddress
 import json

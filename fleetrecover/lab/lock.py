@@ -1,7 +1,5 @@
 """One process at a time acts on a lab; within a process, one thread."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

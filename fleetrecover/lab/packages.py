@@ -4,8 +4,6 @@ Up to 3.5 they are unpacked from the distribution's packages or, for RKE1's old 
 they are built (`gobuild`); or someone gives a build.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import functools

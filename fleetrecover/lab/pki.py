@@ -1,7 +1,5 @@
 """Certificates and SSH keys of a lab, made with `cryptography` in this process: no openssl, no ssh-keygen."""
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 import ssl

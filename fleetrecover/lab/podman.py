@@ -4,8 +4,6 @@ podman can change a restart policy, and so be recovered, from 5.1 on, which Debi
 root directory of its own for it, made once by debootstrap.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 systemd and containerd are this machine's. The kubelet is a mock unless a real one is configured (`lab/kubelets.py`).
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

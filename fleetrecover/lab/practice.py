@@ -4,8 +4,6 @@ One reachable disk always has every acknowledged write, so a missing write was l
 the shell's PATH records the fleetrecover commands that are typed.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import shlex

@@ -9,8 +9,6 @@ They behave as k3s 1.35 was seen to, and as its source says (`pkg/etcd`, `pkg/cl
 - k3s's etcd is part of its process. RKE2's is a pod that outlives the service, and logs to /var/log/pods. There is no Kubernetes.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """RKE1's shape of the containers, as `docker run` commands. Pure."""
 
-from __future__ import annotations
-
 import json
 import platform
 from collections.abc import Sequence

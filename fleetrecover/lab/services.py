@@ -1,7 +1,5 @@
 """A host of the lab whose etcd is a service: Kubespray's unit, under the machine's own systemd."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

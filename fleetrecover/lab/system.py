@@ -3,8 +3,6 @@
 Everything here runs on the machine itself, as root. Nothing acts on what the lab did not make.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import platform

@@ -3,8 +3,6 @@
 It behaves as on any machine, and killing it cuts the host's power. It starts journald and the enabled units.
 """
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a host has when it is a Kubernetes worker too: running pods, a volume whose server is off, and a local time zone."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 import struct

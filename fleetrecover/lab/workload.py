@@ -3,8 +3,6 @@
 `/readyz` proves nothing: it reports ok while the API server's cache is ahead of etcd and the controllers see no changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

@@ -4,8 +4,6 @@
 In English no catalogue is loaded, and `translate` returns its argument.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 

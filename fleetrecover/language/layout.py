@@ -1,7 +1,5 @@
 """Tables and line breaks for a script whose characters are two columns wide and whose words have no spaces."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@
 An f-string or `str.join` turns a message into plain English: combine messages with `+`, `join_text` or `format_text`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from string import Formatter

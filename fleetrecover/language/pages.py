@@ -1,7 +1,5 @@
 """Translate the HTML report, in its finished element tree."""
 
-from __future__ import annotations
-
 from xml.etree.ElementTree import Element
 
 from fleetrecover.language import current_translator, translate

@@ -3,8 +3,6 @@
 Each field is stored as it was rendered, so a value that a message abbreviates or omits is not stored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Look messages up in a compiled gettext catalogue, and render them with their translated fields."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import cache, cached_property

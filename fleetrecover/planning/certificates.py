@@ -1,7 +1,5 @@
 """Plan the installation of the certificates that another host, `--like cluster.rkestate` or the database supplies."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover import steps as s

@@ -1,7 +1,5 @@
 """The inputs of one plan, and what the planners collect while they build it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from fleetrecover.cluster.instances import own_instance_name

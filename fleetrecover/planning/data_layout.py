@@ -1,7 +1,5 @@
 """Data directory layouts that cannot be moved or recreated."""
 
-from __future__ import annotations
-
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts

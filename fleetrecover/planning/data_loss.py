@@ -1,7 +1,5 @@
 """Work out the `DataLoss` of a recovery or a restore, and refuse one that has outgrown its confirmation."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.cluster.histories import hosts_discarded_for_survivor

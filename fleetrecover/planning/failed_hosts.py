@@ -3,8 +3,6 @@
 It may if no acknowledged write can be lost, and if the hosts that cannot be stopped are too few for a quorum of their own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum

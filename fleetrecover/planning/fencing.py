@@ -1,7 +1,5 @@
 """Steps that stop every etcd on a node and keep it from starting."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from fleetrecover.cluster.histories import is_data_given_up

@@ -1,7 +1,5 @@
 """Checks that every plan must pass before it is shown or run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from fleetrecover import steps as s

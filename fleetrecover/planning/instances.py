@@ -1,7 +1,5 @@
 """Find a node's own etcd instance and its definition, and start it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

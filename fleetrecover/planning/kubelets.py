@@ -4,8 +4,6 @@ A kubelet asks the API server for a static pod's mirror pod before it starts the
 holds that request for a minute. A new kubelet does not send it while no API server has a cache from which it learns its Node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

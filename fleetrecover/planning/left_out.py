@@ -4,8 +4,6 @@ A fence does not last: an installer creates etcd's container again wherever it f
 backup. Enough of them can still found an empty cluster, and a dead host keeps its data, so the operator is warned too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

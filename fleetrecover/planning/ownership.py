@@ -1,7 +1,5 @@
 """Choose the owner of a member's new data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from fleetrecover.facts import Definition, NodeFacts

@@ -1,7 +1,5 @@
 """The plan of a recovery, as a value."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum, StrEnum, auto

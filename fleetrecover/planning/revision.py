@@ -4,8 +4,6 @@ A client resumes its watch at the last revision that it saw. If the recovered cl
 revision and sends neither events nor an error. So the revision is raised whenever acknowledged writes may be missing.
 """
 
-from __future__ import annotations
-
 from fleetrecover.cluster.bumps import MAX_LUA_REVISION, calculate_revision_bump, highest_served_revision
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import clients_to_restart

@@ -1,7 +1,5 @@
 """Steps that record a run on the nodes, so that it can be resumed or undone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Disk space for the survivor's working copy and for a new member's data."""
 
-from __future__ import annotations
-
 import posixpath
 
 from fleetrecover.commands.paths import RunPaths

@@ -1,7 +1,5 @@
 """The order in which members are stopped, and how long each may take."""
 
-from __future__ import annotations
-
 from fleetrecover import limits
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import _

@@ -13,8 +13,6 @@ When the cluster is healthy, the units are released and started one node at a ti
 container. Its unchanged definition is correct for the new data: etcd ignores `--initial-*` once it finds a WAL.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from fleetrecover import steps as s

@@ -1,7 +1,5 @@
 """Build the JSON documents of docs/schema. `schema` is 1, and keys are only ever added."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any

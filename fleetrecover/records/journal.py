@@ -5,8 +5,6 @@ It is a record, not a source of truth: a rerun surveys the nodes. Files have mod
 their display form, with secrets masked.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ sorting give the same results. Values that identify no one are kept (loopback ad
 So are member, cluster and container ids, data paths and times, because the diagnosis depends on them.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The results of a step and of a whole recovery."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
 

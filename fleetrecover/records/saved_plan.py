@@ -1,7 +1,5 @@
 """Write and read the plan files of `plan -o` and `recover --plan`."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping

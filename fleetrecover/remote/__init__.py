@@ -3,8 +3,6 @@
 They cost a quarter of a second to import, so they are imported when they are first used, not with this package.
 """
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING, Any
 

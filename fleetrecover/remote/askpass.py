@@ -4,8 +4,6 @@ ssh runs a small script, which passes the question and the answer through two na
 secret is ever in a file, in the environment or on a command line.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import select

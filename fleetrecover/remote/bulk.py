@@ -7,8 +7,6 @@ A harmless echo is sent before the script. If the client cannot connect, nothing
 report the exact cause.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import queue

@@ -1,7 +1,5 @@
 """The parts that both SSH transports share: the server's greeting, batches, uploads, downloads, and relays between nodes."""
 
-from __future__ import annotations
-
 import os
 import re
 import threading
@@ -9,7 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import replace
-from typing import IO, Any, TypeVar
+from typing import IO, Any
 
 from fleetrecover import bounds
 from fleetrecover.commands.login_shell import LoginShell
@@ -32,9 +30,6 @@ WIRE_LOG = "fleetrecover.remote.wire"
 
 _NOT_NOW = "Not allowed at this time"
 """What sshd sends in place of its version to an address that it refuses for now."""
-
-C = TypeVar("C", bound="Carrier")
-_T = TypeVar("_T")
 
 
 class Carrier(ABC):
@@ -177,7 +172,7 @@ class Carrier(ABC):
         """Return a socket to a server through a jump host; None if we are not logged in to that. Raises OSError."""
         return None
 
-    def _run_in_login_shell(self, host: Host, work: Callable[[LoginShell], _T]) -> _T:
+    def _run_in_login_shell[T](self, host: Host, work: Callable[[LoginShell], T]) -> T:
         if host.name in self._sudo_refusals:  # sudo reports each refusal, and PAM may count it towards a lockout
             raise self._sudo_refusals[host.name]
         try:
@@ -194,7 +189,7 @@ class Carrier(ABC):
     def close(self) -> None:
         """Drop every connection. Can be called twice; a batch that is under way ends with OutcomeUnknown."""
 
-    def __enter__(self: C) -> C:
+    def __enter__[C: Carrier](self: C) -> C:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -4,8 +4,6 @@ This overrides Fabric's defaults, which accept any host key, let one silent host
 poll every 10 ms, and reread known_hosts for each host.
 """
 
-from __future__ import annotations
-
 import getpass
 import io
 import logging

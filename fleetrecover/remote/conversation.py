@@ -4,8 +4,6 @@ A `Wire` is an SSH channel (connection.py) or the pipes of an `ssh` process (bul
 conversation after another in the same `sh`.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -8,8 +8,6 @@ They exist only in memory, and no `Command` holds one. Accounts lock after a few
 - a jump host's password is never sent to a node, nor a node's to a jump host.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 import time

@@ -4,8 +4,6 @@ No `Command` holds the password, so no plan, journal, log or report can. A scrip
 the assignment is put in front of it just before it is written to the remote shell's standard input.
 """
 
-from __future__ import annotations
-
 import getpass
 import os
 import sys

@@ -1,7 +1,5 @@
 """The parts of Fabric and Invoke that `fleetrecover.tasks` needs: making a task, reading fab's options, ordering `fab --list`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 A reason leaves the host's address to the hint, so that hosts which fail in the same way share one line on the screen.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

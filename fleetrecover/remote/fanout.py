@@ -1,13 +1,10 @@
 """The same work on all hosts at once; a failing host is a value beside the others."""
 
-from __future__ import annotations
-
 import queue
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import Generic, TypeVar
 
 from fleetrecover import bounds, limits
 from fleetrecover.errors import FormatError, OddAnswer, OutcomeUnknown, RemoteError
@@ -15,15 +12,13 @@ from fleetrecover.language import _
 from fleetrecover.model import Host
 from fleetrecover.util.parsing import parse_or_raise_format_error
 
-T = TypeVar("T")
-
 WORKERS = 32
 """Enough on two cores: more threads only wait for each other."""
 
 _TICK = 0.5
 
 
-def fan_out(
+def fan_out[T](
     hosts: Iterable[Host], work: Callable[[Host], T], *, workers: int = WORKERS, timeout: float | None = None
 ) -> dict[str, T | RemoteError]:
     """Run `work` for every host; return what it gave, or the RemoteError that it raised, in the hosts' order.
@@ -41,7 +36,7 @@ def fan_out(
     return _order_outcomes_or_raise(fleet, outcomes, timeout)
 
 
-def probe_hosts(
+def probe_hosts[T](
     hosts: Iterable[Host],
     work: Callable[[Host], T],
     *,
@@ -56,7 +51,7 @@ def probe_hosts(
     return fan_out(hosts, partial(_run_probe, work), workers=workers, timeout=timeout)
 
 
-class Lookout(Generic[T]):
+class Lookout[T]:
     """Runs read-only work like `probe_without_late_hosts`, but returns without the hosts that are late. Their work goes on."""
 
     def __init__(self) -> None:
@@ -96,14 +91,14 @@ class Lookout(Generic[T]):
         return judged
 
 
-def _run_probe(work: Callable[[Host], T], host: Host) -> T:
+def _run_probe[T](work: Callable[[Host], T], host: Host) -> T:
     try:
         return parse_or_raise_format_error(_("its response"), lambda: work(host))
     except FormatError as error:
         raise OddAnswer.from_format_error(host.name, error) from error
 
 
-def _start_workers(
+def _start_workers[T](
     hosts: Sequence[Host],
     work: Callable[[Host], T],
     done: queue.SimpleQueue[tuple[str, T | BaseException]],
@@ -118,7 +113,7 @@ def _start_workers(
     return todo
 
 
-def _run_worker(
+def _run_worker[T](
     todo: queue.SimpleQueue[Host],
     done: queue.SimpleQueue[tuple[str, T | BaseException]],
     work: Callable[[Host], T],
@@ -134,7 +129,7 @@ def _run_worker(
             done.put((host.name, error))
 
 
-def _collect_outcomes(
+def _collect_outcomes[T](
     done: queue.SimpleQueue[tuple[str, T | BaseException]], count: int, timeout: float | None
 ) -> dict[str, T | BaseException]:
     deadline = None if timeout is None else time.monotonic() + timeout
@@ -160,7 +155,7 @@ def _discard_queued_hosts(todo: queue.SimpleQueue[Host]) -> None:
             return
 
 
-def _order_outcomes_or_raise(
+def _order_outcomes_or_raise[T](
     fleet: list[Host], outcomes: dict[str, T | BaseException], timeout: float | None
 ) -> dict[str, T | RemoteError]:
     judged: dict[str, T | RemoteError] = {}

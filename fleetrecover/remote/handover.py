@@ -4,15 +4,13 @@ A transport belongs to one inventory. A command that writes the inventory needs 
 a one-time code or a touch of a security key.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError
@@ -30,10 +28,7 @@ class _Closable(Protocol):
     def close(self) -> None: ...
 
 
-_Link = TypeVar("_Link", bound=_Closable)
-
-
-class Handover(Generic[_Link]):
+class Handover[Link: _Closable]:
     """The links that closed transports have left open. While it `collects`, a transport that closes leaves its links here.
 
     `resolve` is set by a transport that can take over a connection from `connect_early`.
@@ -42,14 +37,14 @@ class Handover(Generic[_Link]):
     def __init__(self, *, collects: bool = False) -> None:
         self.collects = collects
         self.resolve: Callable[[Host], Target] | None = None
-        self._links: dict[Target, list[_Link]] = {}
+        self._links: dict[Target, list[Link]] = {}
         self._early: dict[Target, Future[sockets.QuickSocket]] = {}
 
-    def store_links(self, links: Mapping[Target, list[_Link]]) -> None:
+    def store_links(self, links: Mapping[Target, list[Link]]) -> None:
         """Keep these links open."""
         self._links |= {_without_label(target): each for target, each in links.items()}
 
-    def take_links(self, target: Target) -> list[_Link]:
+    def take_links(self, target: Target) -> list[Link]:
         """Return the links that have the same settings as `target`. Another inventory may have given the host another name."""
         links = self._links.pop(_without_label(target), [])
         for link in links:

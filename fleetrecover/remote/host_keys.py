@@ -3,8 +3,6 @@
 Only a host without any known key can be added. A changed or revoked key stays a refusal.
 """
 
-from __future__ import annotations
-
 import base64
 import hmac
 import logging

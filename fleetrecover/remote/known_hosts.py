@@ -9,8 +9,6 @@
 An unparsable line is skipped, as in OpenSSH, so its key is unknown.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import hashlib

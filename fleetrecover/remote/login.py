@@ -9,8 +9,6 @@ The order matters: a server hangs up after some six keys that it does not know. 
 and password.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import os

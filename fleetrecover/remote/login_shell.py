@@ -3,8 +3,6 @@
 A login that is not root and has no sudo is checked once per host for root access through the container runtime.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable

@@ -8,8 +8,6 @@ The sockets are in a private directory.
 A master also exits if fleetrecover is killed, because a watchdog shell reads a pipe from it.
 """
 
-from __future__ import annotations
-
 import base64
 import logging
 import os

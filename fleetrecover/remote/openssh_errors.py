@@ -1,7 +1,5 @@
 """Convert the stderr of a failed ssh(1) into errors that name the host, the cause and the next command."""
 
-from __future__ import annotations
-
 import re
 
 from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, Unreachable

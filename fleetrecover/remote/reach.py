@@ -1,7 +1,5 @@
 """How far an attempt to reach a host has got. That decides whether the host is alive, and what the screen says meanwhile."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -3,12 +3,10 @@
 Reads are repeated freely. A write never is: whether it was done has to be looked up first (`OutcomeUnknown`).
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 import tenacity
 
@@ -18,7 +16,6 @@ from fleetrecover.errors import CommandFailed, OutcomeUnknown, RemoteError, Sudo
 from fleetrecover.language import _, format_text
 from fleetrecover.model import WAIT_LONGER
 
-T = TypeVar("T")
 Sleep = Callable[[float], None]
 
 
@@ -35,7 +32,7 @@ class Policy:
     sleep: Sleep = time.sleep
     clock: Callable[[], float] = time.monotonic
 
-    def run(self, work: Callable[[], T], *, before_retry: Callable[[BaseException, float], None] | None = None) -> T:
+    def run[T](self, work: Callable[[], T], *, before_retry: Callable[[BaseException, float], None] | None = None) -> T:
         """Call `work` until it succeeds or the policy ends; `before_retry` receives the exception and the wait."""
 
         def notify_before_retry(state: tenacity.RetryCallState) -> None:
@@ -125,7 +122,7 @@ class WaitTimeout(RemoteError):
     kind = "timeout"
 
 
-def wait_until(
+def wait_until[T](
     probe: Callable[[], T | None],
     *,
     what: str,

@@ -28,8 +28,6 @@ A batch is one compound command, so sh runs nothing before all of it has arrived
 separator cannot be written, and that ends the batch on the node; a shell that waits for a batch sees the end of its input.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import secrets

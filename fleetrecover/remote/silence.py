@@ -1,7 +1,5 @@
 """Wait for a silent host once. After that it is tried in the background, and requests fail at once until it answers."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

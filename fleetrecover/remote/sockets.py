@@ -1,7 +1,5 @@
 """The TCP connection below SSH: bounded in time, name lookup too, and without needless delays."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -7,14 +7,12 @@ PAM counts a prompt that meets the end of its input as a failed login. So a retr
 and a sudo for which there is no password is killed.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import subprocess
 import time
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.login_shell import SUDO_PID, SUDO_PROMPT, SUDO_READY, SUDO_WITH_PASSWORD, LoginShell
@@ -38,9 +36,6 @@ class _Session(Wire, Protocol):
         """End the session."""
 
 
-_S = TypeVar("_S", bound=_Session)
-
-
 def start_ssh_shell(
     argv: list[str], shell: LoginShell, target: Target, credentials: Credentials, timeout: float
 ) -> ProcessWire:
@@ -58,14 +53,14 @@ def start_ssh_shell(
     )
 
 
-def start_sudo_with_password(
-    start: Callable[[], _S],
+def start_sudo_with_password[S: _Session](
+    start: Callable[[], S],
     target: Target,
     credentials: Credentials,
     timeout: float,
     *,
     run: Callable[[str], None] = lambda __: None,
-) -> _S:
+) -> S:
     """Return a session whose root shell waits for a script. `start` starts `SUDO_WITH_PASSWORD` in a new session.
 
     `run` runs a command line as the login user, in another session. Raises a RemoteError, or BulkUnavailable if sudo

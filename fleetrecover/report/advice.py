@@ -1,7 +1,5 @@
 """Advice as it is shown: the command for each failed check, and the operator's `--inventory` in every advised command."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The output of `check`, as text and as JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import asdict
 from itertools import zip_longest

@@ -3,8 +3,6 @@
 This works on translated text, so the patterns know the punctuation and the conjunctions of both languages.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The summary above the confirmation prompt: the plan, data loss, downtime, changes and rollback."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rich.console import Console

@@ -1,7 +1,5 @@
 """Terminal output: surveys, plans, results and progress."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Say what a recovery may lose. These lines are never left out of a screen."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.cluster.options import Remedy

@@ -1,7 +1,5 @@
 """The text of a row of `history`: where it happened, what went, and what became of it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

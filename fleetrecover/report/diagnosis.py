@@ -1,7 +1,5 @@
 """The output of `diagnose` and `verify`, and of `recover` before its prompt: verdict, survivor, findings and plan."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Print the end of a command: its cause, the facts, and the next steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from itertools import chain, zip_longest
 

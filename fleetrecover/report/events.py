@@ -4,8 +4,6 @@ Each object has `schema`, `at` (ISO 8601, UTC) and `event`; docs/schema/event.js
 delay a recovery: one that is closed, full or has not read for a second is dropped with a message.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import stat

@@ -1,7 +1,5 @@
 """Shorten output to fit the terminal, dropping the least important parts first."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The screens and JSON documents of `history` and `undelete`. They name keys and never show a value."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial

@@ -3,8 +3,6 @@
 The page is built as a tree and serialized by the standard library, so text from nodes is always escaped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 from xml.etree.ElementTree import Element, SubElement, tostring

@@ -6,8 +6,6 @@ and from the shell's prompt if the process is killed. An unfinished line means t
 drawn until the line ends.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -3,8 +3,6 @@
 The text about objects is made from the JSON document, which the journal has too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

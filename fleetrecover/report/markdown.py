@@ -1,7 +1,5 @@
 """Render a run as Markdown for a ticket: the summary, the diagnosis, the steps, the checks and the backups."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -5,8 +5,6 @@ collector rejects timestamps, and metrics whose samples are not contiguous. Each
 clusters and written once, in a fixed order, after its HELP and TYPE.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 

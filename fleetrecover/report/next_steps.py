@@ -1,7 +1,5 @@
 """`Next` for a script: the key `next_steps` of the JSON document that ends a command. It has the commands of the screen."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Sequence

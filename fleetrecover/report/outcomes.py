@@ -1,7 +1,5 @@
 """The display text for a run's outcome, shared by all reports. The journal stores the outcome as a short code."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

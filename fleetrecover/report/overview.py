@@ -1,7 +1,5 @@
 """The top of a diagnosis: the verdict in one line, one row for each host, the survivor and the data loss."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rich.console import Console

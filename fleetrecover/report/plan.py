@@ -1,7 +1,5 @@
 """The plan as a runbook: each step's hosts, one sentence, and the commands that an operator would type."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import textwrap

@@ -1,7 +1,5 @@
 """Sum up the steps of a stage, or of a few related stages, in one line."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

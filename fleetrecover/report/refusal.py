@@ -1,7 +1,5 @@
 """The ending of a command that has raised an error."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.endings.conclusion import Diagnosed, drop_recover_promises

@@ -1,7 +1,5 @@
 """Describe what a recovery does about the revision."""
 
-from __future__ import annotations
-
 from fleetrecover.language import _
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 

@@ -1,7 +1,5 @@
 """Print the list of past runs. This is a separate module so that `runs` need not import diagnosis and planning."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """What the HTML and Markdown reports say about one session: who ran it, and the state that it found."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

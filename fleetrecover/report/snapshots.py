@@ -1,7 +1,5 @@
 """The output of the snapshot commands, as text and as JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any

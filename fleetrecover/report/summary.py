@@ -1,7 +1,5 @@
 """Summarize a run for the HTML and Markdown reports: data loss, downtime, the survivor and the backups."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -4,8 +4,6 @@ The archive (tar.gz, 0600) has `journal.jsonl`, `report.json`, `report.html` and
 workstation's journal, which never contains secrets, and no node is queried. A trace is added as `trace.jsonl`.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import re

@@ -3,8 +3,6 @@
 Colours come from the page's stylesheet, to suit light, dark and print. Colour is never the only cue: waits are hatched.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from xml.etree.ElementTree import Element, SubElement

@@ -4,8 +4,6 @@ below.
 On a terminal, prose is wrapped between words with a hanging indent. In a file or pipe, lines are not wrapped.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import textwrap

@@ -1,7 +1,5 @@
 """The console for all human-readable output. It keeps text from nodes from controlling the terminal."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

@@ -3,8 +3,6 @@
 A run can be started several times, because repeating the command resumes it. Each invocation is a session.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any

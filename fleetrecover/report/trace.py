@@ -4,8 +4,6 @@ A script is recorded with its secrets masked, as in a plan. Output is recorded o
 for all others. Nothing that is streamed is recorded.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 import time

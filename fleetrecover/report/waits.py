@@ -5,8 +5,6 @@ gets a line after `TELL_AFTER` seconds and then every `TELL_AGAIN`; a node's com
 the commands, and says when a slow node answered.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence

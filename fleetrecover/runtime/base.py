@@ -5,11 +5,9 @@ pod. Its *definition*, which says how it is started, is opaque to callers and is
 came from. `tests/runtime/contract.py` tests what every runtime must do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
@@ -20,7 +18,6 @@ from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.model import Command
 
-T = TypeVar("T")
 LOOPBACK = "http://127.0.0.1:2379"
 """The client URL of an isolated etcd, on the loopback of its own network namespace."""
 
@@ -66,7 +63,7 @@ class Defined:
 class Read(Protocol):
     """Runs another probe on the node that is being surveyed. Raises FormatError, RemoteError."""
 
-    def __call__(self, probe: Probe[T]) -> T:
+    def __call__[T](self, probe: Probe[T]) -> T:
         """Return the probe's value."""
         ...
 

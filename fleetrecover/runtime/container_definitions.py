@@ -1,7 +1,5 @@
 """Read and derive container definitions, for Docker, Podman and static pods."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any, cast

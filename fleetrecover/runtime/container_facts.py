@@ -1,7 +1,5 @@
 """Convert the `inspect` output of a container and its image into facts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The Docker and Podman runtime. `base` documents the contract of each method."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace

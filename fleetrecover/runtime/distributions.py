@@ -5,8 +5,6 @@ A flag overrides the files, a later file an earlier one, and the files the envir
 and ports, not even in an error.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping, Sequence

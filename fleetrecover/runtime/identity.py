@@ -4,8 +4,6 @@ A host may run other etcds, and another machine may have taken a member's addres
 changed. A run's label, a backup's name, a process called `etcd`, an open port and a TLS error show nothing by themselves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, auto

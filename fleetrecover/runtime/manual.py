@@ -7,8 +7,6 @@ Before adding a kind, consider letting `recover` do the work.
 The functions return a line for a shell on the host, unless they say otherwise. `hand` spells the runtime's own verbs.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Find the instances that the inventory names. `runtime.identity` judges every other etcd against them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

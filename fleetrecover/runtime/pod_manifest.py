@@ -6,8 +6,6 @@ a manifest can be generated from it. A node's own manifest is never rewritten, o
 Sources: kubeadm's `app/phases/etcd` and Kubernetes' `core/v1` types.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

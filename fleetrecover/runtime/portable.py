@@ -1,7 +1,5 @@
 """Edits to a definition of any runtime that let it leave its host: into a snapshot, and from there onto a new host."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

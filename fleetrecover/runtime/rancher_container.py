@@ -11,8 +11,6 @@ names no version. The container is never stopped or started: from 2.6.3, each st
 Sources: rancher/rancher (`package/entrypoint.sh`, `package/Dockerfile`, `main.go`) and rancher/norman (`pkg/kwrapper`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

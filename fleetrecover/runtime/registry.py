@@ -3,8 +3,6 @@
 The inventory sets the runtime for the whole cluster or per host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

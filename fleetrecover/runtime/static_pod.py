@@ -5,8 +5,6 @@ directory, and not when the manifest is moved next to it. A run's temporary inst
 the same image, and are run by containerd's `ctr`, by Podman if the kubelet uses CRI-O, or by Docker if it uses that.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace

@@ -4,8 +4,6 @@ This is checked on every host, whatever runtime the inventory names. To support 
 to `_ENGINE`; for another orchestrator, add its labels to `_LABELLED`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

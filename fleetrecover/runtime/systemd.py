@@ -1,7 +1,5 @@
 """The runtime for etcd as a systemd service, without a container. `base` documents the contract of each method."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Read and derive the definitions of systemd services."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Convert what systemd and /proc report of a service into facts, and generate the unit files for a run's services."""
 
-from __future__ import annotations
-
 import base64
 import json
 import posixpath

@@ -1,7 +1,5 @@
 """Add a finding about snapshots to the diagnosis of a lost quorum. Nothing here restores one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -12,8 +12,6 @@ Names in an archive are only compared, never used as paths. The output is bounde
 and by a limit, and must start like an etcd database.
 """
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import lzma

@@ -1,7 +1,5 @@
 """Read what is stored with a snapshot on a node, without downloading its database."""
 
-from __future__ import annotations
-
 import posixpath
 import zipfile
 

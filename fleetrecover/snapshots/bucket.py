@@ -4,8 +4,6 @@ Only the workstation talks to the bucket. Credentials come from the environment 
 sources (instance metadata, container endpoints, SSO, external programs) are never consulted.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

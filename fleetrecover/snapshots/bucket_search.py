@@ -1,7 +1,5 @@
 """Choose which objects to inspect in a folder that other clusters may share, by the series of their names. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.snapshots.archive import strip_archive_suffix

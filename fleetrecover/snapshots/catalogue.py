@@ -1,7 +1,5 @@
 """Group snapshot files into one row for each distinct content, with its locations and what restoring it would lose."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Callable, Iterable, Sequence

@@ -4,8 +4,6 @@ The document is JSON. A zip carries it as its archive comment, which RKE and ear
 it in a file next to it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

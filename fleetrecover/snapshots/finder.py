@@ -1,7 +1,5 @@
 """Fetch the snapshot that an argument names: a local file, an object in S3, a path on the nodes, a name or a hash."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ It is named by its location, `NODE:/var/lib/etcd/member/snap/db`. It is hashed o
 writes its meta pages last, so a write between the hash and the transfer causes a mismatch.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Find the snapshots that are ahead of a cluster which may have been wiped."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from functools import partial

@@ -4,8 +4,6 @@ The node can only pass a file. A zip's directory is judged here, by the code tha
 cannot read to its end is downloaded, so a damaged archive gets the same refusal wherever it is.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.commands import snapshots as commands

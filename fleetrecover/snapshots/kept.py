@@ -5,8 +5,6 @@ snapshot directory, which stays until the operator deletes it. A link shares an 
 again is copied, as is one that cannot be linked. Copies must not fill the disk, and where none fits, a link has to do.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

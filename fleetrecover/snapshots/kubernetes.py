@@ -1,7 +1,5 @@
 """What a snapshot's values say about Kubernetes: when it was last alive, and which keys encrypt its objects."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, deque
 from collections.abc import Mapping

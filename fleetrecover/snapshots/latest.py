@@ -1,7 +1,5 @@
 """Resolve `latest` in a bucket, whose listing shows neither whose an object is nor whether it is intact."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """List the snapshots on every node and in a local directory, with their contents and integrity."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 from collections.abc import Sequence

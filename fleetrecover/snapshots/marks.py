@@ -3,8 +3,6 @@
 Both raise the revision, after which a comparison with the live cluster no longer shows that a snapshot is ahead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

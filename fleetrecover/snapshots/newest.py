@@ -1,7 +1,5 @@
 """Decide which snapshots are the newest, and open no more files than that takes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from datetime import datetime
 from functools import cache

@@ -1,7 +1,5 @@
 """Open a file on a node, so that `zipfile` can read its directory and its small entries without a download."""
 
-from __future__ import annotations
-
 import errno
 import io
 import os

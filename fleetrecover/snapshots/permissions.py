@@ -1,7 +1,5 @@
 """Check that the login user can read and write the snapshot directory, and that no other host has the same one."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """`snapshot prune`: delete the old snapshots of each series, on all nodes and in the bucket."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Tell from file names and times how far back the history reaches, without copying a WAL or opening an old snapshot."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ The file is a zip that RKE's own restore accepts. It is verified three times: wh
 and on every node after the upload.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 from collections.abc import Mapping

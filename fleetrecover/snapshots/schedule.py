@@ -1,7 +1,5 @@
 """Scheduled snapshots: a script on each node, run by systemd, by cron, or by a shell loop if the node has neither."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass, replace

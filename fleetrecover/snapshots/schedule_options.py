@@ -1,7 +1,5 @@
 """Combine the options of `snapshot schedule` with what the nodes have installed."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The places that hold snapshots, behind one interface: a node's directory, a local directory, and (`bucket`) S3."""
 
-from __future__ import annotations
-
 import operator
 import posixpath
 import shutil

@@ -1,7 +1,5 @@
 """Download, inspect and upload snapshot files. Files are streamed in constant memory, and every file is hashed."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -5,8 +5,6 @@ use, so later damage is still found. An entry is dropped when its file is gone, 
 be read or written only costs time.
 """
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Callable, Collection, Iterator

@@ -1,7 +1,5 @@
 """Copy a member's WAL to this machine, together with the keys at which a replay of it must arrive. Read only."""
 
-from __future__ import annotations
-
 import posixpath
 import sqlite3
 from collections.abc import Iterable, Sequence

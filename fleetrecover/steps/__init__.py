@@ -1,7 +1,5 @@
 """The steps of a plan, as immutable values that describe themselves. The handlers that run them are in `apply/`."""
 
-from __future__ import annotations
-
 from fleetrecover.steps.base import (
     ActionStep,
     Explained,

@@ -4,8 +4,6 @@ A step defines its display name, its `fab` tasks, its time limit, its descriptio
 exactly what it needs to run, so that a plan can be saved, printed and compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Steps that raise the revision of a copy and mark older revisions compacted, so that every watcher lists again."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Steps for etcd's container, and for the image and files that it needs."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Steps that back up the data, copy it, reset the copy in isolation and install it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Steps for the containers that depend on etcd: the Kubernetes control plane and RKE's snapshot container."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import ClassVar
 

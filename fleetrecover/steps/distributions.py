@@ -1,7 +1,5 @@
 """Steps for k3s and RKE2 servers, which add their etcd member themselves."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar
 

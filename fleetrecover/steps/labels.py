@@ -3,8 +3,6 @@
 The journal and `--json` identify a step by its class name, which the operator never sees.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover import steps as s

@@ -1,7 +1,5 @@
 """Steps that change the member list."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Steps of a reseed. Every host's new data is staged and verified before it is installed."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import KW_ONLY, dataclass
 from typing import ClassVar

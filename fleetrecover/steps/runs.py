@@ -1,7 +1,5 @@
 """Steps that maintain a run's record on a node."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, asdict, dataclass, replace
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The step that assembles a damaged survivor's data from a pair, as the source of a reseed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Steps for a systemd unit that starts etcd."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import ClassVar
 

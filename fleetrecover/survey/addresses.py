@@ -3,8 +3,6 @@
 Without it the host's member would be on no host, and the operator would be told to declare a living host dead.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Set
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Examine the directory of etcd's programs on the workstation."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

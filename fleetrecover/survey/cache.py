@@ -1,14 +1,12 @@
 """What one survey leaves for the next in the same process: the cached reads, and the caller's hooks and hints."""
 
-from __future__ import annotations
-
 import threading
 import weakref
 from collections.abc import Callable, Hashable, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from fleetrecover.commands import probes
 from fleetrecover.commands.base import Probe
@@ -21,8 +19,6 @@ from fleetrecover.remote import Policy
 from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import IMAGES, NodeReader, file_time_probes
 from fleetrecover.util.signals import scratch_directory
-
-_T = TypeVar("_T")
 
 
 @dataclass(kw_only=True)
@@ -76,14 +72,14 @@ class ReadCache:
     _downloads: dict[Hashable, Any] = field(default_factory=dict)
     _downloading: threading.Lock = field(default_factory=threading.Lock)
 
-    def download_once(self, key: Hashable, download: Callable[[Path], _T]) -> _T:
+    def download_once[T](self, key: Hashable, download: Callable[[Path], T]) -> T:
         """Return the result of `download`, which runs once for each key. Its directory lasts as long as this cache."""
         with self._downloading:
             if key not in self._downloads:
                 with ExitStack() as cleanup:
                     self._downloads[key] = download(cleanup.enter_context(scratch_directory()))
                     weakref.finalize(self, cleanup.pop_all().close)
-            return cast(_T, self._downloads[key])
+            return cast(T, self._downloads[key])
 
     def make_reader(self, host: Host, transport: Transport) -> NodeReader:
         """Return a node's reader for a new survey, with the results that are already there."""
@@ -103,7 +99,7 @@ class ReadCache:
         """Return a new cache that reads a node's WAL on from here, for an inventory that gives the node another name."""
         return ReadCache(_marks={new_name: self.bookmark(name)})
 
-    def read_caching_images(self, reader: NodeReader, probe: Probe[_T]) -> _T:
+    def read_caching_images[T](self, reader: NodeReader, probe: Probe[T]) -> T:
         """Run a probe. Results about images are cached, because images are immutable."""
         if probe.command.name != IMAGES:
             return reader.read(probe)

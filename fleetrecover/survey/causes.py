@@ -1,13 +1,11 @@
 """Read what keeps a host's etcd from running, and whether there is fuller data beside its data directory."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import Any, TypeVar
+from typing import Any
 
 from fleetrecover.cluster.histories import is_database_ahead_of_cluster, is_database_of_hosts, may_have_started_empty
 from fleetrecover.cluster.instances import own_container_in_fleet
@@ -34,8 +32,6 @@ from fleetrecover.runtime import ENGINE_UNITS, runtime_name_of, runtime_of
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.util.timestamps import parse_iso_timestamp
-
-T = TypeVar("T")
 
 _STOPPED = (0, 137, 143, 255)
 """The exit codes after a stop, a kill or a power cut."""
@@ -142,7 +138,7 @@ def _runs_with_old_ca(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Co
     return has_tls_trust_error(_read_or_none(reader, _error_log_probe(fleet, node, own)) or "")
 
 
-def _read_or_none(reader: NodeReader, probe: Probe[T]) -> T | None:
+def _read_or_none[T](reader: NodeReader, probe: Probe[T]) -> T | None:
     return reader.try_parse(probe, reader.run_batch([probe])[0])[0]
 
 

@@ -4,8 +4,6 @@ Each node is read in three rounds: its identity and containers; its data directo
 segments and database pages that are needed to assess its log.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from contextlib import AbstractContextManager, nullcontext

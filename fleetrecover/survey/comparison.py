@@ -3,8 +3,6 @@
 A member that does not serve cannot be asked for its hash, so its database file is hashed instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cache
 from itertools import combinations, product

@@ -4,8 +4,6 @@ Each member applies a transaction to its own data and answers its own clients. O
 succeed on one side only. Counters cannot show that, least of all when they are read at different moments.
 """
 
-from __future__ import annotations
-
 import hashlib
 import sqlite3
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Read a node's WAL and database, from its data directory or from a run's backup."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Download a file from a node, which compresses it on the way if that is worthwhile."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 from typing import IO, cast

@@ -1,7 +1,5 @@
 """Find the etcd user that each node's etcdctl acts as when we give it no password."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime

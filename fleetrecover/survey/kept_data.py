@@ -1,7 +1,5 @@
 """Read the backups that a run keeps on the nodes, before `undo` restores them or `clean` deletes them."""
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Query the API servers and kubelets that a survey found. Without one, no host is contacted."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext

@@ -1,7 +1,5 @@
 """Find out how bulk data can travel: how fast the link to the workstation is, and which hosts can do without it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ Its database file is no substitute: etcd commits every 100 ms and reuses freed p
 different transactions.
 """
 
-from __future__ import annotations
-
 import io
 from base64 import b64decode
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,11 +1,8 @@
 """Read a database file that etcd may be writing to, for the few facts that its API does not give."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from typing import TypeVar
 
 from fleetrecover.commands import probes
 from fleetrecover.commands.history import read_meta_and_root_pages
@@ -16,10 +13,9 @@ from fleetrecover.facts import EtcdStatus
 from fleetrecover.survey.reader import METAS, NodeReader, read_remote_db
 
 _ATTEMPTS = 3
-_T = TypeVar("_T")
 
 
-def read_if_db_unchanged(reader: NodeReader, path: str, read: Callable[[], _T]) -> _T | None:
+def read_if_db_unchanged[T](reader: NodeReader, path: str, read: Callable[[], T]) -> T | None:
     """Return the result of several reads of a database. If etcd committed meanwhile, return None, also for an error."""
     metas = probes.read_byte_ranges(path, [METAS])
     before = reader.read(metas)

@@ -1,7 +1,5 @@
 """Read one node: its identity and instances, then its member, then its certificates, peer ports and supervisors."""
 
-from __future__ import annotations
-
 import posixpath
 import time
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Leave the etcds of other clusters out of a survey, so that no finding, step or advice names them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import product

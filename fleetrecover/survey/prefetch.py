@@ -1,7 +1,5 @@
 """Save round trips: remember what a survey sent to each node, so that the next one can send it in a single batch."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

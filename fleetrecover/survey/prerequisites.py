@@ -1,7 +1,5 @@
 """Read what an etcd instance needs from its host: its certificates, the other paths that it names, and its image."""
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 from collections.abc import Mapping, Sequence
@@ -255,7 +253,7 @@ def _try_donor_certificates(survey: Survey, transport: Transport, node: NodeFact
     paths = tuple(sorted({fault.path for each in node.certificates for fault in each.faults}))
     for donor in _rank_certificate_donors(survey, node):
         theirs = NodeReader(donor.host, transport).read(probe)
-        filled = list(map(_fill_missing_from_donor, own, theirs))
+        filled = list(map(_fill_missing_from_donor, own, theirs, strict=False))
         read = parse_node_certificates(reader, node, filled)
         if len(read) != len(node.certificates) or not all(map(is_certificate_usable, read)):
             continue

@@ -1,10 +1,8 @@
 """Read from one node: run probes in batches, parse their results, and fetch the pages of its database."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.commands import evidence, probes
@@ -18,8 +16,6 @@ from fleetrecover.language import _, ngettext
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
 from fleetrecover.remote import PROBE_POLICY, Policy
 from fleetrecover.util.parsing import parse_or_raise_format_error
-
-T = TypeVar("T")
 
 IMAGES = "images"
 VERSION = "cli-version"
@@ -94,12 +90,12 @@ class NodeReader:
         self.ahead.update(found)
         self.steady.update({command: result for command, result in found.items() if command.name in STEADY})
 
-    def read(self, probe: Probe[T]) -> T:
+    def read[T](self, probe: Probe[T]) -> T:
         """Run one probe and return its value. Raises RemoteError; OddAnswer is also a FormatError."""
         [result] = self.run_batch([probe])
         return self.parse(probe, result)
 
-    def parse(self, probe: Probe[T], result: Result) -> T:
+    def parse[T](self, probe: Probe[T], result: Result) -> T:
         """Parse a result. Raises MissingProgram, or OddAnswer if the command failed or its output cannot be parsed."""
         lacking = filter_required_programs(tuple(result.error_text.split())) if result.exit_code == NO_PROGRAM else ()
         if lacking:
@@ -119,11 +115,11 @@ class NodeReader:
         except FormatError as error:
             raise OddAnswer.from_format_error(self.host.name, error, probe.command.name) from error
 
-    def try_parse(self, probe: Probe[T], result: Result) -> tuple[T | None, Problem | None]:
+    def try_parse[T](self, probe: Probe[T], result: Result) -> tuple[T | None, Problem | None]:
         """Parse a result, and return (value, None) or (None, problem)."""
         return self.catch_parse_problem(probe.command.name, lambda: self.parse(probe, result))
 
-    def catch_parse_problem(
+    def catch_parse_problem[T](
         self, query_name: str, work: Callable[[], T], *, prefix_name: bool = True
     ) -> tuple[T | None, Problem | None]:
         """Call `work`, which parses this node's output for the query `query_name`, and return (value, None) or (None,

@@ -4,8 +4,6 @@ A Rancher custom cluster has no `cluster.rkestate`. The object is a ConfigMap, a
 stored state can be older than the certificates in use, so each one is checked before it counts.
 """
 
-from __future__ import annotations
-
 import posixpath
 from base64 import b64decode
 from collections.abc import Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@ Each runtime surveys the host in turn. A container or unit that they miss becaus
 by its command, and surveyed under that name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial

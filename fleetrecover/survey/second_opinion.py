@@ -1,7 +1,5 @@
 """Ask the reachable nodes about the members that the workstation cannot log in to. `cluster.declared_dead` judges the answers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

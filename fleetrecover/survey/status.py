@@ -1,7 +1,5 @@
 """Query the etcd that runs on a node: its status, health, members and alarms, and whether it takes writes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any

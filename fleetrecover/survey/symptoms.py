@@ -1,7 +1,5 @@
 """Read what a member's own log and metrics say about it, and then look on its host for the cause."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Verify a cluster with a fresh survey and the content hash of every member. Read-only."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Read a member's WAL from its host, in bounded memory."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 import threading
@@ -73,7 +71,7 @@ def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile], mark: w
         raise FormatError(_("there is no WAL"), source="member/wal")
     reader.prefetch(wal_probes_to_prefetch(files, mark))
 
-    def fetch_files(names: Sequence[str], skip: int = 0) -> Generator[tuple[str, bytes], None, None]:
+    def fetch_files(names: Sequence[str], skip: int = 0) -> Generator[tuple[str, bytes]]:
         """Fetch and yield one file at a time. Only one log is parsed at a time, to bound memory."""
         paths = [by_name[name].path for name in names]
         for name, probe in zip(names, _iterate_wal_file_probes(reader, paths, skip), strict=True):

@@ -1,7 +1,5 @@
 """The members that must be accounted for before a recovery: unreachable voters, and running ones that cannot be queried."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.cluster.declared_dead import SSH_RESPONDED

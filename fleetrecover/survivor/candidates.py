@@ -16,8 +16,6 @@ fsync, a copy of another member's disk, and a disk that has lost data. Data loss
 Logs cannot reveal a smaller rollback, a wiped disk that a later leader has refilled, or a disk that ignores fsync.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 

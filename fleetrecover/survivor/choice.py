@@ -23,8 +23,6 @@ grown again. The same applies if a recent snapshot hides an electorate. `candida
 evidence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum

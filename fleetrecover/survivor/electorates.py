@@ -12,8 +12,6 @@ No other set is possible. If a snapshot hides k, the earlier voters are taken fr
 If none does, and the readable entries reach back less than `MAX_UNAPPLIED`, the electorate is unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

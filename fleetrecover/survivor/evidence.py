@@ -1,7 +1,5 @@
 """Turns a survey into candidates, chooses the survivor, and weakens the proof where earlier runs require it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

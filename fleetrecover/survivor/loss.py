@@ -4,8 +4,6 @@ The window must contain every lost write, so its start can only be too early and
 etcd restarts or votes, and cannot give the start. It comes from the Kubernetes Leases in the survivor's WAL, or is unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Finds the members that can be started as they are, without a reset."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.cluster.instances import own_container

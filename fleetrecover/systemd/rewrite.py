@@ -4,8 +4,6 @@ etcd's arguments and variables are rewritten the same way under every runtime, s
 that sees the host's files at their own paths. Its other settings are kept.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Sources: systemd.exec(5), systemd.service(5), and systemd's `env-file.c` (252).
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The definition of an etcd that a systemd service starts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar

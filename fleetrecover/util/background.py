@@ -1,16 +1,11 @@
 """Begin work now, and take its result later."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def start_in_background(work: Callable[[], T]) -> Callable[[], T]:
+def start_in_background[T](work: Callable[[], T]) -> Callable[[], T]:
     """Start `work`, and return a function that waits for its result or raises its error.
 
     Unlike an executor's, the thread does not keep an interrupted command from exiting.

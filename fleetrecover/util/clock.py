@@ -1,7 +1,5 @@
 """The current time, as the journal and the run manifests record it."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 

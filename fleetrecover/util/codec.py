@@ -6,8 +6,6 @@ tag. Every error gives the location, such as `survey.nodes[2].log.tail`. The num
 size, because a short text can hold many.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import sys

@@ -1,7 +1,5 @@
 """Parse TOML, YAML and JSON within the limits of `bounds` on nesting, values and alias expansion."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Read files on the workstation up to a size limit, and write files that only their owner can read."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """Parse a moment as people type it: a revision, a time of day, a date and time, or an age."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ node therefore cannot end the command for the others. A bug in a parser stays vi
 type and location, and `-v` prints the traceback.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import traceback
@@ -14,21 +12,19 @@ import zlib
 from collections.abc import Callable
 from io import BytesIO
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.language import _, format_text
 from fleetrecover.util.documents import parse_json
 
-T = TypeVar("T")
-
 LOG = logging.getLogger("fleetrecover.util.parsing")
 """Receives the traceback of each unexpected exception, at level DEBUG."""
 _PACKAGE = str(Path(__file__).parents[1])
 
 
-def parse_or_raise_format_error(source: str, read: Callable[[], T]) -> T:
+def parse_or_raise_format_error[T](source: str, read: Callable[[], T]) -> T:
     """Call `read`, which parses the output of `source`, and turn any unexpected exception into FormatError.
 
     A FleetRecoverError, such as RemoteError or Refused, propagates unchanged.

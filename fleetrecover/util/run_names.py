@@ -1,7 +1,5 @@
 """Find the run that an abbreviated id means, and abbreviate one."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Collection
 from datetime import UTC, datetime

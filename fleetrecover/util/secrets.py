@@ -4,8 +4,6 @@ Whatever reads a password calls `register_secrets`. The journal, the log, the tr
 `redact_secrets`. That is the second line of defence: a command is masked before it is shown, and holds none of ours.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -7,8 +7,6 @@ killed outright, the next one removes it.
 Once a run has stopped or blocked anything, a dropped login no longer ends it, because nobody would start etcd again.
 """
 
-from __future__ import annotations
-
 import atexit
 import errno
 import fcntl

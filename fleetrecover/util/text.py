@@ -4,8 +4,6 @@ A name, path or log line from a node may contain terminal escapes, C0 or C1 cont
 lone surrogates. Each is shown as its code, so that it is visible and has no effect.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import posixpath

@@ -1,7 +1,5 @@
 """Parse the timestamps of container runtimes and journals, and format them for display."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from functools import lru_cache
 

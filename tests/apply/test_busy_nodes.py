@@ -1,7 +1,5 @@
 """What a step does while an earlier script of ours still runs on the node, and after a connection that was lost."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

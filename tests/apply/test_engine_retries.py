@@ -1,7 +1,5 @@
 """What a step does about an engine that refuses in passing, and about one that means it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Holding nodes: a living holder is left alone, a dead one is not waited for, and what it had begun is."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping

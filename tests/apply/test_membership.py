@@ -1,7 +1,5 @@
 """What a step asks, waits for and repeats besides acting: starting, joining, promoting, and taking back a join that failed."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

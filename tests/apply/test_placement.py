@@ -1,7 +1,5 @@
 """A node gets the bytes that were checked, by the shortest way that works, or it gets no file."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import re

@@ -1,7 +1,5 @@
 """What the driver checks before it believes: the quarantine's answers, the raised commit, whose a peer URL is."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from dataclasses import replace

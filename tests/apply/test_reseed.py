@@ -1,7 +1,5 @@
 """How new data is made on hosts: our scripts run by this machine's sh on real etcd's data; interrupted after every command."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """What is shown of a step is what is sent: every kind that is nothing but actions, driven over a node that says yes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """How a stage goes: lanes beside each other, steps in one conversation, and what a failure on one node means for the rest."""
 
-from __future__ import annotations
-
 import io
 import json
 from collections.abc import Iterator, Sequence

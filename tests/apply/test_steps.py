@@ -1,7 +1,5 @@
 """What the steps do that ask besides acting: in which order, what they believe, and when they stop."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

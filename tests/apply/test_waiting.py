@@ -1,7 +1,5 @@
 """How an etcd is asked and waited for: what is asked in one conversation, what is told meanwhile, and when it is given up."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import nullcontext
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Nodes are real sshds in namespaces of their own, with stand-ins for docker and systemctl, so all of them are the lab's.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

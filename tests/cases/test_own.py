@@ -3,8 +3,6 @@
 What a public tool makes of an input decides: Ansible inventories are read by our own reading, and by Ansible's where it is there.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

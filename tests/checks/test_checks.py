@@ -1,7 +1,5 @@
 """Each check is silent on a healthy day, and tells the one thing that it is there to see; no finding of diagnose is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime

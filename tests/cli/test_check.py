@@ -1,7 +1,5 @@
 """`check` through the command line, over the fake transport: exit codes, JSON, the textfile, and many inventories at once."""
 
-from __future__ import annotations
-
 import json
 import threading
 import weakref

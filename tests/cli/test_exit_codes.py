@@ -1,7 +1,5 @@
 """The exit codes of commands that meet nodes which are away or odd, through the command line, over the fake transport."""
 
-from __future__ import annotations
-
 import getpass
 import json
 from pathlib import Path

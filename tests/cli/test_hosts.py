@@ -1,7 +1,5 @@
 """`fleetrecover hosts`, by its command line: the documented JSON, exit codes, and nothing connected to."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

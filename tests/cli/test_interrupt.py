@@ -1,7 +1,5 @@
 """Ctrl-C, in a process of its own: what was in the middle, what to type next, exit code 130. No test looks at a clock."""
 
-from __future__ import annotations
-
 import os
 import pty
 import signal

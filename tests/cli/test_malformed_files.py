@@ -3,8 +3,6 @@
 What nodes answer is changed in survey/test_malformed_answers.py, etcd's own files at length in etcd/fuzz.py.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

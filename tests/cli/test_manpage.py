@@ -1,7 +1,5 @@
 """The manual page and the completion say what `--help` says, and the shells take them."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

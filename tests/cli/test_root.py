@@ -1,7 +1,5 @@
 """The command line as typed: help that is whole, the version, colours, the first word of a survey, runs by their ends."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

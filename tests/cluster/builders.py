@@ -1,7 +1,5 @@
 """Run directories, nodes and fleets for the tests of the cluster model."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The size of a revision bump, and revisions compared across one."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import closing
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Parsing of certificates, their validity, and the findings for invalid ones."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from datetime import datetime, timedelta

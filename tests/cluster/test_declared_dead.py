@@ -1,7 +1,5 @@
 """How `--dead` arguments resolve to members, and the refusal when such a host responds."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Two hosts hold one member's data: which host is the member, and what happens to the copy."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The point at which a reset forked the cluster, and whether an absent member had writes beyond it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The revision that a recovery must reach, and the data that the operator chose to discard."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cluster.histories import SeenRevision, hosts_discarded_by_run

@@ -1,7 +1,5 @@
 """Diverged histories: how each side is described, which is ahead, and which nodes are ahead of the live cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A run's records are translated to the host names of the current inventory."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Which container is a node's etcd, what its name is, and when the choice is ambiguous."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

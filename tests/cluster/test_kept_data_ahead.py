@@ -1,7 +1,5 @@
 """How far a run's backups are ahead of the live cluster, which decides whether `clean` may remove them."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Conclusions from the leader that each member reports."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Which containers created by runs are leftovers for the current run."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cluster.instances import find_leftover_containers

@@ -1,7 +1,5 @@
 """How members are matched to hosts, and how they are named."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which run is open, which run is stale, and the findings for both."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Members that run on another host than their peer URL names, and the order of the updates that repair this."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The membership of an unfinished reset or reseed after further losses, and how the run continues."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Replica and its comparison: each kind of evidence, and the cases in which two of them give different answers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A container's original restart policy, after runs have changed it."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cluster.instances import original_restart_policy, replacement_restart_policy

@@ -1,7 +1,5 @@
 """`clean` compares backups across restores by lineage, because revisions of different clusters are not comparable."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Removed members that return with their old data."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy

@@ -1,7 +1,5 @@
 """One `Run` combines the run directories of all nodes, even if they disagree."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cluster.runs import RunState, later_runs_not_undone, list_runs, run_by_id

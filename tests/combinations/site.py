@@ -1,7 +1,5 @@
 """Build the cluster and the workstation of one row, and break the cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

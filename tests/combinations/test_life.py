@@ -1,7 +1,5 @@
 """One life of a cluster for each row, under the witness. No command is typed twice in one state."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from itertools import count

@@ -1,7 +1,5 @@
 """Running our scripts on every sh that this machine has, with stand-ins for other programs on PATH."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

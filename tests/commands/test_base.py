@@ -1,7 +1,5 @@
 """What probes and actions have in common: how their scripts are put together, and what is shown of them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path

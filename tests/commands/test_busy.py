@@ -1,7 +1,5 @@
 """No two scripts of ours run on a node at once, whatever becomes of the run that has started them."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """`[etcd] cli` may be a path with blanks: it stands quoted in every script that a node is given."""
 
-from __future__ import annotations
-
 import inspect
 import subprocess
 import typing

@@ -1,7 +1,5 @@
 """The scripts that look at, keep, copy and put back a data directory, on this machine's sh: odd places, hostile names."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

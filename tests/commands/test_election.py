@@ -1,7 +1,5 @@
 """The message that has a member stand for election, and when it is sent."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The names of an API server's encryption keys, read by the real script from a mock container CLI."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What `etcdctl endpoint health` says, as recorded from real etcd."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An etcd without quorum listens and takes no client: the kernel knows who waits to be let in."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import subprocess

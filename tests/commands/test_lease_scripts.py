@@ -1,7 +1,5 @@
 """The scripts of the hold, on this machine's sh: whatever a power cut leaves of one, the next run gets past it."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Root's shell through the container engine: its command line with a stand-in for the engine, and what a host offers for it."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

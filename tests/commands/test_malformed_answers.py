@@ -1,7 +1,5 @@
 """Whatever a node answers to any probe, it is a value or a FormatError: nothing that could end a command for the others."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import pkgutil

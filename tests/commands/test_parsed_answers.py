@@ -1,9 +1,6 @@
 """What the answers to small probes mean, also where they are bare or have other lines among them."""
 
-from __future__ import annotations
-
 import base64
-from typing import TypeVar
 
 import pytest
 
@@ -12,10 +9,8 @@ from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.model import Result
 
-T = TypeVar("T")
 
-
-def meant(probe: Probe[T], said: str) -> T:
+def meant[T](probe: Probe[T], said: str) -> T:
     return probe.parse(Result(probe.command, 0, said.encode(), b""))
 
 

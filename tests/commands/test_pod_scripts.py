@@ -3,8 +3,6 @@
 On this machine's shells, with stand-ins for crictl, podman and nsenter. What the real ones do: tests/e2e/test_crio.py.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """What a node says of its data directory and of what runs keep there, read line by line."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

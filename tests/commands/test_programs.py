@@ -1,7 +1,5 @@
 """etcd's programs on a host: whether they are there, and what is sent to another one."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 from pathlib import Path

@@ -1,9 +1,5 @@
 """What scripts print, made into values: odd lines are none, and too few are an error."""
 
-from __future__ import annotations
-
-from typing import TypeVar
-
 import pytest
 
 from fleetrecover.commands import inspect, login_shell, seed, services
@@ -12,10 +8,8 @@ from fleetrecover.commands.restore import Dependent
 from fleetrecover.errors import FormatError
 from fleetrecover.model import Result
 
-T = TypeVar("T")
 
-
-def read(probe: Probe[T], text: str) -> T:
+def read[T](probe: Probe[T], text: str) -> T:
     return probe.parse(Result(probe.command, 0, text.encode(), b""))
 
 

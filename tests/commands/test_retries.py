@@ -1,7 +1,5 @@
 """What is tried again on the node itself, in a real `sh`."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A WAL segment comes whole, without the zeros at its end: whatever the filesystem says of it, and with what tools there are."""
 
-from __future__ import annotations
-
 import os
 import random
 from pathlib import Path

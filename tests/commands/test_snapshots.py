@@ -1,7 +1,5 @@
 """The scripts for real, on every sh there is: what they find, what they refuse, and what the retention removes."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

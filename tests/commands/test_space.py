@@ -1,7 +1,5 @@
 """Free space is read right whatever the filesystem's size, and a check that cannot read it fails."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

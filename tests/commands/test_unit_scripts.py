@@ -3,8 +3,6 @@
 Drop a look, or an order, and one of these fails. What a real systemd does with the same scripts: tests/e2e/test_units.py.
 """
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Small values that scripts are made of: where a run keeps its things, whether a neighbour has stayed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

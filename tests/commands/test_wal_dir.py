@@ -1,7 +1,5 @@
 """The scripts over a WAL directory of its own: killed before any of their programs, looked at, and given again."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Each look before an act, on this machine's shells with stand-ins for docker: drop the look, and one of these fails."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

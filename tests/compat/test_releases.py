@@ -1,7 +1,5 @@
 """Programs that follow the user docs keep working, and what a release stored still opens."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """What lies in deploy/: the role runs for real over local bastions, the job files are read by their own schemas."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import re

@@ -1,7 +1,5 @@
 """Nodes and surveys for the tests of the diagnosis."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy

@@ -1,7 +1,5 @@
 """Every suggested command can be typed, is not refused, and makes progress."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, replace
 from typing import Any, cast

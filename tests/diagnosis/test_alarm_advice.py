@@ -1,7 +1,5 @@
 """`recover` clears the alarm NOSPACE, and the alarm CORRUPT only once the members were compared."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

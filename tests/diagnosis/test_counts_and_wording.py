@@ -1,7 +1,5 @@
 """Counts and short phrases in a diagnosis that an operator acts on."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The diagnoses that block a recovery to protect a live cluster or the newest data."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A reseed of k3s and RKE2 servers needs a token, room for a second copy, and no other cluster's certificates."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

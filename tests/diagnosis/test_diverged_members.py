@@ -1,7 +1,5 @@
 """Members that have writes which the serving cluster lacks, or that no longer apply writes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

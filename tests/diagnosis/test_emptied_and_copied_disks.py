@@ -1,7 +1,5 @@
 """Disks that were emptied and bootstrapped again, and disks that are copies of one member."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finding types, the order of findings, and suggested commands."""
 
-from __future__ import annotations
-
 from importlib import import_module
 
 import pytest

@@ -1,7 +1,5 @@
 """The advice for a full disk, a renamed container and the backups of finished runs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

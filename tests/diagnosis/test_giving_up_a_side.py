@@ -1,7 +1,5 @@
 """`--survivor` decides a conflict between histories, and `recover` fences the other side."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Messages call an etcd instance a container, a service or a pod, according to its runtime."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

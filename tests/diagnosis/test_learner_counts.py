@@ -1,7 +1,5 @@
 """Messages do not count learners as voters."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy

@@ -1,7 +1,5 @@
 """Suggested manual commands use the inventory's SSH settings and are quoted for the shell."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A host without an etcd instance: which host is the model for a new one, and the advice."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A missing permission is reported first, with the node, the user, the directory and the fix."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A cluster with quorum: what degrades it, and the remedy."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A cluster without quorum: the choice between a start and a reset, and the advice when there is no survivor."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

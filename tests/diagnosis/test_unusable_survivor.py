@@ -1,7 +1,5 @@
 """The diagnosis when the named or recorded survivor cannot be used, or a member must not be started."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

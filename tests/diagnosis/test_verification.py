@@ -1,7 +1,5 @@
 """Each check of `verify` passes on a healthy cluster and fails for the fault that it covers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A member that exits on intact data cannot simply be started, and a wiped cluster is not healthy beside fuller data."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ It needs root, dockerd, a docker client and a static busybox. `docker create` is
 so it has no bridge, touches no firewall, and its only image is a busybox in a tar.
 """
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import io

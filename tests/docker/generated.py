@@ -3,8 +3,6 @@
 They are made through the API and not through our own command line, so that the two do not share a mistake.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -10,8 +10,6 @@ Host names and paths below the daemon's own directory are replaced, nothing else
 documents as text; they are written here too, and are to be read before they are committed.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import sys

@@ -6,8 +6,6 @@ writes `recorded.json.gz` anew, as root with a dockerd. What `test_roundtrip.py`
 by the tests that need none: whoever changes a reader or a writer sees at once which line is another one now.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import sys

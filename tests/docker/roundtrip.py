@@ -1,7 +1,5 @@
 """One generated container through inspect, spec and command line, and back through a real dockerd."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

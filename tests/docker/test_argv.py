@@ -1,7 +1,5 @@
 """Command lines in every spelling, and what cannot be said on one."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Recorded inspect documents and the commands that are made of them; record_cases.py says how they were recorded."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What etcd makes of flags and variables, and changes that leave the rest as written."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -5,8 +5,6 @@ fields.json are the JSON names of Config, HostConfig with Resources, NetworkSett
 `HostConfig.Umask` came in 29.8, and `Config.Annotations` is that of openEuler's build.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from pathlib import Path

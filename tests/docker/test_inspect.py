@@ -1,7 +1,5 @@
 """Inspect documents: what is given, what comes from the image or the daemon, what is refused by name."""
 
-from __future__ import annotations
-
 import copy
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Values of one option: every spelling that docker reads, the one that is written, and what is refused."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Containers made by podman's command line; the documents were recorded with podman 4.3.1 (vfs, crun)."""
 
-from __future__ import annotations
-
 import copy
 import json
 from pathlib import Path

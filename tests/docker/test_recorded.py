@@ -1,7 +1,5 @@
 """Generated containers: the commands made of what a real dockerd once said of them are those of which it made equal ones."""
 
-from __future__ import annotations
-
 from tests.docker.recorded import kept, lines
 from tests.golden.test_golden import same
 

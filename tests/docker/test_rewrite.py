@@ -1,7 +1,5 @@
 """The rewrites: quarantine, plain start, joiner, identity exchange; and the rule about the force flag."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

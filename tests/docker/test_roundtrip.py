@@ -1,7 +1,5 @@
 """Generated containers, made, inspected, rebuilt from our command line, inspected again: equal."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """A container's definition: what is left out because the image brings it, which image is named, and where its paths lie."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """etcd behind shells, scripts and files: what runs is known, and what cannot be rewritten is refused by name."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.docker import rewrite

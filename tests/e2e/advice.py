@@ -1,7 +1,5 @@
 """Type what the program prints, as the operator would: on a terminal, with an account whose sudo asks for a password."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets
@@ -9,15 +7,13 @@ import shlex
 import tomllib
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 import yaml
 
 from fleetrecover.lab import Lab
 from tests.e2e.tool import Ran, Tool
 from tests.terminal import NESTED_QUOTE, Session, commands_in, on_terminal
-
-T = TypeVar("T")
 
 ACCOUNT = "oncall"
 PASSWORD = secrets.token_hex(12)
@@ -98,7 +94,7 @@ def with_sudo_password(lab: Lab, tool: Tool) -> tuple[Lab, Tool]:
     return lab, _ToolWithPassword(inventory, tool.state)
 
 
-def types(*_commands: Callable[..., object] | str) -> Callable[[T], T]:
+def types[T](*_commands: Callable[..., object] | str) -> Callable[[T], T]:
     """Declare the commands that a lab test types, as `tests/advised.py` lists them: by function, or by their text."""
     return lambda test: test
 

@@ -7,8 +7,6 @@ Its members run on the first and the last host: as containers where Docker runs 
 fleetrecover has recovered it once, so one of them was made by a run, and backups lie beside its data.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import threading
@@ -179,7 +177,7 @@ class Bystander:
                 link.request("POST" if body else "GET", path, json.dumps(body) if body else None)
                 answer = link.getresponse()
                 return json.loads(answer.read()) if answer.status == 200 else None
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return None
 
 

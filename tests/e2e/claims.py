@@ -1,7 +1,5 @@
 """The witness's rules: what a screen claims, held against what a client has seen. They are pure, and read the screen as text."""
 
-from __future__ import annotations
-
 import gzip
 import re
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """Conditions that make an outage as harsh as a real one: who led, a client that waits, and a host that fails."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """One lab for each fleet size and module run, given a fresh etcd cluster for every test."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack

@@ -3,8 +3,6 @@
 The seed is in the header of the run; $FLEETRECOVER_SEED gives it again, $FLEETRECOVER_CELLS how many cells each test runs.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

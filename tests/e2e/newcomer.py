@@ -1,7 +1,5 @@
 """An operator who meets fleetrecover during the outage: no inventory yet, and nothing to go by but the screen."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from dataclasses import dataclass, replace

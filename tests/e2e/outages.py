@@ -1,7 +1,5 @@
 """Break a lab cluster in the usual ways, and check that it is healthy afterwards."""
 
-from __future__ import annotations
-
 import json
 import re
 import struct

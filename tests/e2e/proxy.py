@@ -1,7 +1,5 @@
 """A bad network in userspace, for kernels without netem: a TCP proxy that delays, stalls, says nothing, and drops."""
 
-from __future__ import annotations
-
 import queue
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Give a lab's hosts the files that RKE's `etcd-rolling-snapshots` leaves: each host its own zips, with a state file inside."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -1,7 +1,5 @@
 """Ways to lose a cluster that take no time, for tests of what comes after."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

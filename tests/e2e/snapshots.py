@@ -1,7 +1,5 @@
 """What the tests of snapshots share: contents and hashes of a lab's etcd, its destruction, and commands that must be good."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable

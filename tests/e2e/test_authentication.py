@@ -1,7 +1,5 @@
 """Recovery, repair, snapshots and verification of real clusters that have etcd's authentication enabled."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import secrets

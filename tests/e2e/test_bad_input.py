@@ -1,7 +1,5 @@
 """Bad input on real hosts: a clear message, the right exit code, and nothing changed."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

@@ -4,8 +4,6 @@ Some have a test of their own elsewhere: 6 (disks exchanged) in test_several, 12
 anew) in test_begun_anew, 16 (fab alone) in test_drill, 17 (restored from snapshots) in test_snapshots.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

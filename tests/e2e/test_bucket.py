@@ -1,7 +1,5 @@
 """From a bucket back to a cluster on new hosts, with a real S3 server on loopback."""
 
-from __future__ import annotations
-
 import re
 import zipfile
 

@@ -1,7 +1,5 @@
 """A survivor that lagged, on real hosts: the revision does not fall, and it is raised once however often the run is killed."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

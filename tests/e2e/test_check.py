@@ -1,7 +1,5 @@
 """`check` on real hosts: silent on a healthy day, and of one mind with `diagnose` when a host is away."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

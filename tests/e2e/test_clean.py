@@ -1,7 +1,5 @@
 """`clean` on real hosts, where the backups are compared with a cluster whose clients have gone on writing."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

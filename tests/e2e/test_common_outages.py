@@ -1,7 +1,5 @@
 """Outages whose cause is outside etcd's data: from `init`, by the printed commands alone, to every key served."""
 
-from __future__ import annotations
-
 import base64
 import re
 import shlex

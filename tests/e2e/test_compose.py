@@ -1,7 +1,5 @@
 """etcd as Compose files ship it: few flags, a container network, and often a start script."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """etcd's image on containerd as real hosts have it: under the name that CRI gave it, without its layers, and on version 2."""
 
-from __future__ import annotations
-
 import os
 from contextlib import ExitStack
 

@@ -3,8 +3,6 @@
 The same as `test_static_pod.py` does where it is containerd.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

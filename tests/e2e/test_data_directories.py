@@ -1,7 +1,5 @@
 """Data directories as they are in the field, each recovered on real hosts: nothing is lost, and the original stays."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """k3s and RKE2, whose etcd is their own, as stand-ins around a real one (`fleetrecover/lab/rancher.py`)."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

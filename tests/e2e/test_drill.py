@@ -1,7 +1,5 @@
 """The rehearsal, and going by hand with one task for each step."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """A host that fails during a run is left out, and the rest serve: on real hosts, judged by the witness."""
 
-from __future__ import annotations
-
 import re
 import signal
 from contextlib import closing

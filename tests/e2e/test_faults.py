@@ -1,7 +1,5 @@
 """Whatever fails at whatever moment, the same command finishes: random cells of the fault matrix."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.faults import some_cells, some_version

@@ -1,7 +1,5 @@
 """Random cells of the fault matrix: `undo` instead of the same command again."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.faults import some_cells, some_version

@@ -1,7 +1,5 @@
 """Whatever fails while a snapshot is restored, the same command finishes, or `undo` brings all back."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

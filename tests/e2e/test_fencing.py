@@ -1,7 +1,5 @@
 """What is fenced stays down, whoever tries; and members that come back with their old data are found, and made new ones."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

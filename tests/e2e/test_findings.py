@@ -1,7 +1,5 @@
 """What a cluster stands on, as it is in the field: each thing that is wrong is found on the real host, and named."""
 
-from __future__ import annotations
-
 import datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`init --from HOST` on a real node, and what it writes is an inventory that works."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

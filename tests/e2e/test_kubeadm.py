@@ -1,7 +1,5 @@
 """Snapshots of etcd as a static pod: restored, resumed, undone and scheduled, and judged by a real control plane."""
 
-from __future__ import annotations
-
 import base64
 import json
 

@@ -1,7 +1,5 @@
 """A database that is too large to pass through the bastion, on real hosts."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 

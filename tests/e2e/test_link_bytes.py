@@ -1,7 +1,5 @@
 """How many bytes each command moves between the workstation and hosts that have RKE's snapshots: counted, not timed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Whatever the login shell is, and whatever it says before and beside: recovered whole, nothing lost."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A login that is not root: with sudo, or of the docker group, it recovers as root does; else it is told what to add."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

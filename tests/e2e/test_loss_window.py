@@ -1,7 +1,5 @@
 """Every loss window that is stated contains the lost writes, whatever happened to the survivor's files."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

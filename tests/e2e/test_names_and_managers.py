@@ -1,7 +1,5 @@
 """Containers that are called otherwise than the inventory says come back as they were; what others start is left alone."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

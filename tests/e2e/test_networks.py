@@ -1,7 +1,5 @@
 """Bad networks on real hosts: the job is done all the same, or it is said, in bounded time, who is waited for."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

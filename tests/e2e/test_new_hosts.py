@@ -1,7 +1,5 @@
 """A snapshot alone brings a cluster back on real hosts that have no etcd."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import zipfile

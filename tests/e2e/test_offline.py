@@ -1,7 +1,5 @@
 """A survey that was saved on a real cluster, judged elsewhere: nothing is reachable there, and all is told alike."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

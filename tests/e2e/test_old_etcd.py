@@ -1,7 +1,5 @@
 """The etcd of RKE1's years on real hosts: 3.2 has no `hashkv` and no learners, and 3.4.3 cannot promote the first learner."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Nodes whose sshd is as old as RKE1's: recovered whole, over the machine's own ssh(1) or by the library."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs the commands of the documentation on the lab."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """podman 5, on hosts that are a Debian 13 of their own: the first version that can be recovered."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Each kind of command that advice prints for another program works when it is typed in the state that prints it."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 from contextlib import closing

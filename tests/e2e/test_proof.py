@@ -1,7 +1,5 @@
 """What a copy has answered in quarantine, held against what serves afterwards: with leases, and after a compaction."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from dataclasses import replace

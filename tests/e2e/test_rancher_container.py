@@ -1,7 +1,5 @@
 """Rancher's single container, from `init` on. The container is a mock around a real etcd, with the paths of Rancher's source."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.lab import rke

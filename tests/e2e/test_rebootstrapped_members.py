@@ -1,7 +1,5 @@
 """Members whose disks were emptied, and that begin the cluster anew before the one with the data is there again."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """The main job on real hosts: nothing acknowledged is lost, and the cluster is whole."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Quorum stands, or can stand again by starting what is there: no reset, on real hosts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

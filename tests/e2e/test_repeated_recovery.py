@@ -1,7 +1,5 @@
 """The next disaster: a cluster that was recovered before is recovered again, from a node that was brought in then."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.lab import Lab

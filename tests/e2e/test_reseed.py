@@ -1,7 +1,5 @@
 """Reseed on real hosts: whole, nothing lost, every definition and every member as it was; refused; interrupted; taken back."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """How many conversations a whole recovery waits for, one after another: counted on real hosts, not timed."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from itertools import groupby
 from pathlib import Path

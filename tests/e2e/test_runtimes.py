@@ -1,7 +1,5 @@
 """The seam on real hosts: the contract with docker and with plain processes; and a recovery of three where no engine runs."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator

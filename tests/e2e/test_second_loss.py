@@ -1,7 +1,5 @@
 """A second loss while a recovery is under way, on real hosts: brought back by what the program says."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.runtime import manual

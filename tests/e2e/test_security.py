@@ -1,7 +1,5 @@
 """Whatever a node says or holds is only data: nothing of it runs, nothing of it acts on a terminal, no secret gets out."""
 
-from __future__ import annotations
-
 import io
 import json
 import shlex

@@ -1,7 +1,5 @@
 """More than one member to replace, in one command; and members that run where others think that somebody else is."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What `recover` does by itself after the prompt: give up a side, build a container, and clear the alarm NOSPACE."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.lab import Lab

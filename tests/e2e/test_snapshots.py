@@ -1,7 +1,5 @@
 """Snapshots on real hosts: saved under load, restored after everything is gone, etcd's own and ours, without quorum."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

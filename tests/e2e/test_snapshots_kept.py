@@ -1,7 +1,5 @@
 """Restores that are interrupted, resumed and undone; onto other hosts, fewer hosts, and hosts that have nothing."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Snapshots that are damaged, hostile, mistyped or of another place are refused, and nothing that serves is touched."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import zipfile

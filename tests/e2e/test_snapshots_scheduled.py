@@ -1,7 +1,5 @@
 """Snapshots that are taken regularly, and those that are removed: never the last good one, never without quorum."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

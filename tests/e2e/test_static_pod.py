@@ -3,8 +3,6 @@
 With FLEETRECOVER_LAB_KUBELET set to a real kubelet's path, it is that one on every host.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """kubeadm on Docker, on real hosts: systemd, dockerd, the kubelet 1.20.3 with its dockershim, and etcd are real."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Hosts whose etcd is a systemd service, without any container engine: recovered, repaired, interrupted, taken back."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The snapshots of RKE on real hosts: what a restore gives up outlives RKE's retention."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

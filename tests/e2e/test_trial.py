@@ -1,7 +1,5 @@
 """`diagnose --trial` on real hosts: what it answers, that it touches nothing, and that a killed one is cleaned up."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Undo and clean on real hosts, and two operators at once."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Hosts whose etcd a systemd unit starts: held while a run works, given back, through power cuts, and taken back by undo."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

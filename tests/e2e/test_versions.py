@@ -1,7 +1,5 @@
 """etcd 3.6 and 3.7 on real hosts, and what 3.5 leaves behind for the day on which it becomes 3.6."""
 
-from __future__ import annotations
-
 import json
 import time
 from contextlib import closing

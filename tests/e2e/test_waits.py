@@ -1,7 +1,5 @@
 """Waits and retries on real hosts: one that cannot succeed ends early, and a voter that refuses is not asked for ever."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Members whose etcd keeps its WAL in a directory of its own (`--wal-dir`): recovered whole, undone byte for byte."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

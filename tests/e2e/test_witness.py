@@ -1,7 +1,5 @@
 """The witness objects to each kind of false claim, and to no true one."""
 
-from __future__ import annotations
-
 import ast
 import gzip
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """Hosts that run other things: what uses etcd's data is named before the question, and nothing else holds up a run."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

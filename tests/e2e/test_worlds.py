@@ -4,8 +4,6 @@
 The lines of `pytest -s` that begin with | are a table of them.
 """
 
-from __future__ import annotations
-
 import os
 import random
 

@@ -1,7 +1,5 @@
 """The program as its user runs it: a process of its own, on an inventory; and what tests look at behind its back."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -10,8 +10,6 @@ It uses none of the code that decides. It speaks to etcd's HTTP gateway, and sea
 `tests/e2e/claims.py` has the rules.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

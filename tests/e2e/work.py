@@ -1,7 +1,5 @@
 """The clients of a cluster at work: Lease renewals, new keys, compactions and a watcher, as under Kubernetes."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import threading
@@ -110,7 +108,7 @@ class Work:
                 continue
             try:
                 job(name)
-            except (EtcdFailed, OSError, http.client.HTTPException):
+            except EtcdFailed, OSError, http.client.HTTPException:
                 self._stop.wait(0.2)
             if self._stop.is_set():
                 return

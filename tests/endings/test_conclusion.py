@@ -1,7 +1,5 @@
 """`recover`, `verify` and `diagnose` give the same verdict, exit code and next command for one survey."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Real etcd programs for the tests, from the lab's cache."""
 
-from __future__ import annotations
-
 import functools
 import shutil
 from pathlib import Path

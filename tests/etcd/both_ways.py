@@ -1,7 +1,5 @@
 """Readers of a log that also read it from a node's outline, and require the same result or the same error."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The recorded fixtures, as the readers want them."""
 
-from __future__ import annotations
-
 import io
 import lzma
 import tarfile

@@ -1,7 +1,5 @@
 """A real etcd cluster on loopback, for making fixtures and for the tests that need one."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

@@ -6,8 +6,6 @@ WAL ones the checksums are then made right again, so that the mutation gets past
 how many it refused, and the slowest.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import io

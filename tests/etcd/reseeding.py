@@ -1,7 +1,5 @@
 """A directory made from another member's, as a reseed makes it on a node: by the product's own reader and writer."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The database's pages, and what of it is believed."""
 
-from __future__ import annotations
-
 import io
 import struct
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """A long WAL is read on from where the last reading ended, with the same result as a whole reading."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

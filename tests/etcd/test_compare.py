@@ -1,7 +1,5 @@
 """Two logs of one history, or of two: what each of them knows is held against the other, with a common index or without."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 Own inputs of the kinds et-members and et-status-36 of tests/cases; what protobuf leaves out when it is zero is not there.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """protobuf, .snap, bbolt, snapshot files and etcdctl's JSON, at their edges."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

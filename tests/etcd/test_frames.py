@@ -1,7 +1,5 @@
 """Behind a record that does not check out: a torn write, which etcd cuts off, or damage to what was acknowledged."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.errors import FormatError

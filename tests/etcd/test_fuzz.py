@@ -1,7 +1,5 @@
 """A small dose of the fuzzing; `python -m tests.etcd.fuzz` gives the full one."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

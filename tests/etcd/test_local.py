@@ -1,7 +1,5 @@
 """`inspect` on directories and files as they lie on a disk."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

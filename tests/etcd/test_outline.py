@@ -1,7 +1,5 @@
 """A WAL is verified on its host, and only its outline travels. The cases of test_wal.py are read in both ways, too."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import random

@@ -1,7 +1,5 @@
 """The revision bump against real etcd on loopback: the patch, the copy without quorum, and the hash of the keys."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 from collections.abc import Sequence

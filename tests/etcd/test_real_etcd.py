@@ -1,7 +1,5 @@
 """Real etcd on loopback: the record that raises commit, and the judgement on torn and damaged tails."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shutil

@@ -1,7 +1,5 @@
 """The hash of the keys, for an etcd without `hashkv`: the script that a node runs, against real etcd 3.2 on loopback."""
 
-from __future__ import annotations
-
 import base64
 import json
 import subprocess

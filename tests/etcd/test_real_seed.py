@@ -1,7 +1,5 @@
 """Real etcd on loopback starts from logs that were made of another member's: nothing lost, one content, writable."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -1,7 +1,5 @@
 """The readers against recorded data directories, and what etcd's own tools said of them at the time."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """The time of a WAL's last committed Kubernetes Leases."""
 
-from __future__ import annotations
-
 from fleetrecover.etcd.wal import read_log
 from tests.etcd.writers import WalWriter, bytes_field, cluster, lease, varint_field
 

@@ -1,7 +1,5 @@
 """A log made another member's: its bytes against those that real etcd was given, and what the reader makes of it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

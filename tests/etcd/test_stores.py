@@ -1,7 +1,5 @@
 """The members by the log against the members in the database: recorded data, logs in a line, and real etcd that breaks."""
 
-from __future__ import annotations
-
 import re
 import signal
 import subprocess

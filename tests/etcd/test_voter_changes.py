@@ -1,7 +1,5 @@
 """Who voted before: told by the entries after the snapshot, and by those behind it that were read anyway."""
 
-from __future__ import annotations
-
 import sys
 from types import FrameType
 from typing import Any

@@ -1,7 +1,5 @@
 """Histories of the log that decide about survival, written record by record."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

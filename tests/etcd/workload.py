@@ -1,7 +1,5 @@
 """A seeded mix of every kind of write, and what a client saw after each revision."""
 
-from __future__ import annotations
-
 import random
 from base64 import b64decode, b64encode
 from collections.abc import Callable

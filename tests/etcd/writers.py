@@ -1,7 +1,5 @@
 """Writers of etcd's formats, for histories that a real etcd would not write on demand."""
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Iterable, Sequence

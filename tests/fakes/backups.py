@@ -1,7 +1,5 @@
 """Hosts as directories, on which the real snapshot commands and scripts run with a fake clock and a fake etcdctl."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

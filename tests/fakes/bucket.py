@@ -1,7 +1,5 @@
 """An S3 client over a dictionary, for tests that choose when an object was uploaded. It opens no connection."""
 
-from __future__ import annotations
-
 import io
 from datetime import UTC, datetime
 

@@ -3,8 +3,6 @@
 It is no model of Raft: one member list, one leader, and the refusals that etcd gives while it is not ready for a change.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ A thread's conversations are in series, and a `fan_out` counts as its longest br
 nothing waits for it. Of a poll only the last round counts, because the number of rounds depends on how fast etcd is.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """A transport that runs scripts with this machine's shell."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

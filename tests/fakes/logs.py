@@ -1,7 +1,5 @@
 """Logs for the tests of the choice, said in a line."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Mapping, Sequence
 

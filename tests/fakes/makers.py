@@ -1,7 +1,5 @@
 """The other programs that take snapshots on a `BackedUpCluster`: their names, timers, uploads and deletions."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

@@ -4,13 +4,11 @@ It knows what the steps mean, not how they are done, so the planner can be asked
 without any node. Each step is a row of small effects; an interruption may fall between any two of them.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import cache, partial
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from fleetrecover import steps as s
 from fleetrecover.commands.paths import RunPaths
@@ -44,10 +42,8 @@ from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.units import TOUCHING
 from tests.etcd.writers import WalWriter, conf_change, put
 
-T = TypeVar("T")
 
-
-def replace(value: T, **changes: Any) -> T:
+def replace[T](value: T, **changes: Any) -> T:
     """As `dataclasses.replace`, in a tenth of its time: a test goes through thousands of fleets."""
     new = object.__new__(type(value))
     fields = type(value).__dataclass_fields__  # type: ignore[attr-defined]

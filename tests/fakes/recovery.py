@@ -1,7 +1,5 @@
 """Plan and run a recovery on a fake fleet, interrupt it anywhere, and check the result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

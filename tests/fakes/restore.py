@@ -1,7 +1,5 @@
 """A fake fleet that carries out the steps of a restore."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Self

@@ -1,7 +1,5 @@
 """A stand-in for the events of a run that shows nothing."""
 
-from __future__ import annotations
-
 
 class Silent:
     """An onlooker who looks away."""

@@ -1,7 +1,5 @@
 """Surveys for the tests of the judgement, from logs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from fleetrecover.etcd.bbolt import DbFacts

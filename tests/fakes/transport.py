@@ -16,8 +16,6 @@ What stands for an answer:
 A command that nobody scripted fails the test with its name, unless there is a `"*"`. `asked` records everything.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A fake fleet that carries out the steps of an undo."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover import steps as s

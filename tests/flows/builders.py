@@ -1,7 +1,5 @@
 """Surveys, member directories and a scripted `recover` for the tests of flows."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 from collections.abc import Callable, Iterator, Sequence

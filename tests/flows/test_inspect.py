@@ -1,7 +1,5 @@
 """`inspect` on packed snapshots, files that etcd renamed, and files of unknown type."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from collections.abc import Callable

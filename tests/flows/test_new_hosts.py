@@ -1,7 +1,5 @@
 """The source of the etcd definitions when no host has an instance, and the checks before they are used."""
 
-from __future__ import annotations
-
 import json
 import zipfile
 from dataclasses import replace

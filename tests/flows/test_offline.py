@@ -1,7 +1,5 @@
 """A saved survey gives the same diagnosis and plan as the live nodes."""
 
-from __future__ import annotations
-
 import ast
 import json
 from array import array

@@ -1,7 +1,5 @@
 """Run directories of the previous release are read by the real scripts, resumed and undone."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

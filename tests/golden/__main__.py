@@ -1,7 +1,5 @@
 """`python -m tests.golden --write`: regenerate the expected output. Review the difference before you commit it."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -1,7 +1,5 @@
 """What is made of a node's answer, for every probe: plain answers, odd ones, and those that are refused with a word."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -4,8 +4,6 @@ Whether a script does what it should is judged by running it (tests/commands, te
 that a change of one of them, or of a limit, is seen by whoever reads the difference.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from itertools import takewhile

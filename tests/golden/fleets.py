@@ -1,7 +1,5 @@
 """The fleets of the scenes: the tests' fakes, brought where they are wanted."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

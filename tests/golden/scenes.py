@@ -1,7 +1,5 @@
 """The situations, each with what is typed in it: fleets of the tests' fakes, and worlds that a seed has drawn."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 What is typed goes through `cli.run` as it is; the answer and the story come out as on a terminal of so many columns.
 """
 
-from __future__ import annotations
-
 import io
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """What stands in for the nodes, and for the rehearsal fleet, where a command of `tests/golden/terminals.py` would ask them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path

@@ -3,8 +3,6 @@
 A child that has been forked holds the terminal; what reaches the screen is kept, an escape character as ␛.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

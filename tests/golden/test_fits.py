@@ -3,8 +3,6 @@
 `plan` is no answer but a document: it goes through a pager there (tests/report/test_pager.py).
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 

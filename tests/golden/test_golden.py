@@ -1,7 +1,5 @@
 """What is said and would be done in every scene is what is kept. On purpose: `python -m tests.golden --write`, and read it."""
 
-from __future__ import annotations
-
 import difflib
 import importlib
 import inspect

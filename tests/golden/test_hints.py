@@ -1,7 +1,5 @@
 """Every command in a hint can be typed as it stands; whoever does what the hints say comes to an end, and loses nothing."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shlex

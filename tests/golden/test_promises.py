@@ -1,7 +1,5 @@
 """What a command says before it asks, and what it suggests next, is what will happen."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

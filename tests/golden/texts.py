@@ -3,8 +3,6 @@
 The short scripts stand in a file of their own: under each name, every variant that some scene sends.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shlex

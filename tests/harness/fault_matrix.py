@@ -18,8 +18,6 @@ Kubernetes' containers run beside etcd. Then every key of the snapshot, and ever
 restored, is looked for on every member; no key from after the snapshot may be there; Kubernetes' containers must run.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os
@@ -37,7 +35,7 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from functools import cache, partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.lab import EtcdFailed, Lab
@@ -46,7 +44,6 @@ from tests.harness.faulty import SURVIVOR, Fault, Point, hash_tree, mend
 from tests.harness.shapes import SHAPES
 from tests.terminal import with_backquotes
 
-T = TypeVar("T")
 ROOT = Path(__file__).parents[2]
 RESULTS = ROOT / "benchmarks" / "results" / "fault-matrix.jsonl"
 TABLE = ROOT / "benchmarks" / "results" / "fault-matrix.md"
@@ -507,7 +504,7 @@ def original_of(lab: Lab, shape: str, runs: int) -> Path | None:
     return found[0] if len(found) == runs else None
 
 
-def patiently(work: Callable[[], T]) -> T:
+def patiently[T](work: Callable[[], T]) -> T:
     """What `work` returns, tried again where etcd has no leader for a moment: after a cut, and on a slow machine."""
     for _ in range(4):
         with suppress(EtcdFailed):

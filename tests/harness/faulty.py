@@ -5,8 +5,6 @@ step it kills this process with SIGKILL, or cuts a host's power or network, or r
 during it, or after it. Nothing of this is in the product: the transport is wrapped here.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -17,7 +15,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import IO, Any, TypeVar
+from typing import IO, Any
 
 from fleetrecover import limits, remote
 from fleetrecover.apply import driver, lease, membership
@@ -35,7 +33,6 @@ SURVIVOR = "etcd1"
 
 RUN_ID = re.compile(r"-r\d{8}T\d{6}Z-[0-9a-f]{4}")
 """What a command's name has of the run that sends it: another run sends the same command by another name."""
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -123,13 +120,13 @@ class FaultyTransport(SshTransport):
         relay = super().relay
         return self._at(write, lambda: relay(source, read, destination, write, progress))
 
-    def _at(self, command: Command, work: Callable[[], T]) -> T:
+    def _at[T](self, command: Command, work: Callable[[], T]) -> T:
         """Do what a step sends; if it is the fault's point, with the fault."""
         step = getattr(_here, "step", None)
         point = self._point(step, command) if step is not None else None
         return self._with([point], work) if point is not None else work()
 
-    def _with(self, points: Sequence[Point], work: Callable[[], T]) -> T:
+    def _with[T](self, points: Sequence[Point], work: Callable[[], T]) -> T:
         """Do what comes by these points."""
         if any((each.step, each.node, each.command) == ("KeepData", SURVIVOR, "keep-data") for each in points):
             note_survivor(self.fault)
@@ -158,7 +155,7 @@ class FaultyTransport(SshTransport):
             _counts[key] = nth + 1
         return replace(key, nth=nth)
 
-    def _break(self, work: Callable[[], T]) -> T:
+    def _break[T](self, work: Callable[[], T]) -> T:
         moment = self.fault.moment
         if moment == "before":
             strike(self.fault)

@@ -9,8 +9,6 @@ with --force-new-cluster, and ask for each acknowledged key. Nothing is simulate
 nothing that it had written, so honesty of fsync is not what is tested here.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import http.client
@@ -99,7 +97,7 @@ def ask(port: int, path: str, body: Mapping[str, Any], timeout: float = 3.0) -> 
         connection.request("POST", path, body=json.dumps(body))
         answer = connection.getresponse()
         text = answer.read()
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return None
     finally:
         connection.close()
@@ -166,7 +164,7 @@ class Writers:
                 answer = connection.getresponse()
                 answer.read()
                 good = answer.status == 200
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 good = False
             if good:
                 self.acknowledged.add(key)

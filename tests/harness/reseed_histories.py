@@ -12,8 +12,6 @@ hash, which must be the proof's. Then a power cut of all and the same again; and
 Every fourth history is a control: one log fewer than needed is read. There acknowledged writes may be lost, and some are.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import random

@@ -1,7 +1,5 @@
 """A cluster of real etcd for a history that is reseeded: its life until all are killed, and how its members are asked."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal

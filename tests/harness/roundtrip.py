@@ -5,8 +5,6 @@
 Needs root, dockerd, docker, busybox; runlike from requirements-compare.txt (without it, only ours is counted).
 """
 
-from __future__ import annotations
-
 import argparse
 import collections
 import os

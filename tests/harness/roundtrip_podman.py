@@ -6,8 +6,6 @@ Needs root and podman (4 or later) with a busybox; works in a storage of its own
 since podman is not among what the lab installs.
 """
 
-from __future__ import annotations
-
 import argparse
 import collections
 import json

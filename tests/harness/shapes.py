@@ -5,8 +5,6 @@ by a kubelet that has not seen its apiserver since it started; `docker-unit` a c
 Kubespray's docker type; `k3s` and `rke2` are the lab's stand-ins for these.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ After each: every acknowledged write of all rounds so far is on every member, `v
 the hosts but the kept data: no process, mount, container, hold. Every fourth round `clean` removes what was kept.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import time

@@ -5,8 +5,6 @@ forked child, so that none sees what Ansible remembers of another. Its plugins a
 in no test, before the first fork.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Random Ansible inventories: INI, YAML, directories; ranges, ports, groups of groups, priorities, group_vars and host_vars."""
 
-from __future__ import annotations
-
 import json
 import random
 from pathlib import Path

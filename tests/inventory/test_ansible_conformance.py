@@ -1,7 +1,5 @@
 """Our reading of an Ansible inventory is Ansible's own: the same hosts and variables, or refused by both."""
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import os

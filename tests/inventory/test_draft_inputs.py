@@ -1,7 +1,5 @@
 """Inventories of many shapes, and what is right for each: the values that are written, the words that are said."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 from pathlib import Path

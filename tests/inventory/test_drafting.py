@@ -1,7 +1,5 @@
 """`init`: an inventory from one node, from RKE's cluster.yml, from an Ansible inventory."""
 
-from __future__ import annotations
-
 import tomllib
 from dataclasses import replace
 from pathlib import Path

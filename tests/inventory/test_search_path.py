@@ -1,7 +1,5 @@
 """Where an inventory is found that nobody has named."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

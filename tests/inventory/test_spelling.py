@@ -1,7 +1,5 @@
 """A word that is misspelt is passed over by Ansible, RKE and us: it is told, with what was probably meant."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """One lab for all tests here that only break and repair it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

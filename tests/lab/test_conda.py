@@ -1,7 +1,5 @@
 """Programs from conda-forge: the errors, and a real fetch."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

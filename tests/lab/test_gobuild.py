@@ -1,7 +1,5 @@
 """etcd from its Go modules: what is pinned, which Go will do, one build at a time; and programs that someone gives."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

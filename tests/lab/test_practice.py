@@ -1,7 +1,5 @@
 """`drill --interactive`: what is drawn, handed over and scored; on the lab it is played in `e2e/test_drill.py`."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

@@ -1,7 +1,5 @@
 """What of the lab is pure: addresses, generated files, apt's configuration, container commands, certificates."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import signal

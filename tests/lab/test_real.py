@@ -1,7 +1,5 @@
 """The lab itself: that its hosts are separate, that what breaks is really broken, and that nothing stays behind."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

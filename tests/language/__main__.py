@@ -3,8 +3,6 @@
 `--write` also updates zh.po from the sources, compiles it to zh.mo, and regenerates the expected Chinese screens.
 """
 
-from __future__ import annotations
-
 import sys
 
 from tests.language.catalogue import save, untranslated, updated

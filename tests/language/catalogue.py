@@ -1,7 +1,5 @@
 """Extract the messages from the sources with Babel, and update and compile the Chinese catalogue."""
 
-from __future__ import annotations
-
 import ast
 import io
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What a Chinese terminal of 80, 100 and 160 columns shows, kept as text: `python -m tests.language --write` makes it anew."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 `python -m tests.language --write` updates the catalogue and compiles it.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """The main commands do the same in Chinese as in English, and leave no English sentence in their output."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

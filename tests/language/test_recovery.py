@@ -1,7 +1,5 @@
 """The common recovery, two of three disks lost, from the command to its report, in both languages."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """On a terminal: kept as text at three widths, and no line wider than the terminal."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A message is translated by its template. Names, numbers and unknown text stay as they are."""
 
-from __future__ import annotations
-
 import io
 import re
 from gettext import GNUTranslations

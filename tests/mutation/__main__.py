@@ -6,8 +6,6 @@ python -m tests.mutation --since COMMIT                         # every mutant o
 python -m tests.mutation --again out/mutants.jsonl              # those that have lived, after a test was written for them
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import random

@@ -1,7 +1,5 @@
 """Find the lines that have changed since a commit, whether or not the change is committed."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ Only what decides something is changed: comparisons, conditions, numbers, boolea
 returned. Words for a person are left alone: whether a sentence is right is for the tests of the surface.
 """
 
-from __future__ import annotations
-
 import ast
 import copy
 import re

@@ -9,8 +9,6 @@ A test's first kill is believed only when the same tests pass in such a child wi
 after a fork, would else kill all that it reaches.
 """
 
-from __future__ import annotations
-
 import builtins
 import functools
 import gc

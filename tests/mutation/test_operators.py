@@ -1,7 +1,5 @@
 """The mutants themselves: a judge that changes nothing would find that nothing is noticed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The tool itself: mutants of what is tested are killed, and where no test looks it says so."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -5,8 +5,6 @@ own, and each mutant is written there into its file and looked at by mypy's daem
 function's body is refused in that file.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import shutil

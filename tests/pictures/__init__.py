@@ -4,8 +4,6 @@
 `tests/e2e/test_pages.py` fails when the program no longer prints what was recorded.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import re

@@ -1,7 +1,5 @@
 """Redraws the README's pictures. With `--lab` it first records the screens again."""
 
-from __future__ import annotations
-
 import sys
 
 from tests.pictures import draw_all, record_all

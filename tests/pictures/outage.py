@@ -1,7 +1,5 @@
 """Plays the outages of the guides on the lab, and records each command on a terminal of 80 x 24."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

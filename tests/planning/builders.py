@@ -1,7 +1,5 @@
 """Fleets, surveys and plans shared by the tests of the planner."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import cache

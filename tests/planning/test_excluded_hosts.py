@@ -1,7 +1,5 @@
 """Each excluded host is reported with the code of its own reason."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.cluster.options import Remedy

@@ -1,7 +1,5 @@
 """A diagnosis advises `recover` only if `recover` would act."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

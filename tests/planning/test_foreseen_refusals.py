@@ -1,7 +1,5 @@
 """What a script would refuse after the fence is an obstacle of its host before the question."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

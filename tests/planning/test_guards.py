@@ -1,7 +1,5 @@
 """Every plan is checked for the order of its steps before it is shown."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """When a recovery raises the revision, by how much, and what happens instead where it does not."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The exact space that a copy or new data needs, given what a run already has on the disk."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The steps that systemd units add to a plan, on minimal surveys."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A systemd unit that starts etcd is held before any stop, stopped before data is moved, and released at the end."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What a container or an engine says of itself may hold the secrets that it was given; they go no further."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Every JSON document is as docs/schema says, no key more and none fewer: over drawn worlds, and as the program prints it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A password that the process has met is in nothing that it writes."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """ssh-agents for tests: the real one, and one that holds a hardware key which is not there."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import socket

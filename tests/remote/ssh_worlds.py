@@ -1,7 +1,5 @@
 """Random ssh configurations, as people write them and as they do not; each from a seed."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 from pathlib import Path

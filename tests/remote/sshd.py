@@ -1,7 +1,5 @@
 """A real sshd on a high port of 127.0.0.1, started by a test, and gone after it."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

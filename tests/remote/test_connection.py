@@ -1,7 +1,5 @@
 """SshTransport and OpenSshTransport against a real sshd. What needs none (a port where nobody speaks SSH) is not `lab`."""
 
-from __future__ import annotations
-
 import io
 import logging
 import os

@@ -1,7 +1,5 @@
 """A conversation over a wire that is a script, with a clock that only the wire moves: what is certain when it ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 

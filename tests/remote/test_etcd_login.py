@@ -1,7 +1,5 @@
 """etcd's password: its sources, and its way to etcdctl in each runtime."""
 
-from __future__ import annotations
-
 import io
 import json
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The words for what goes wrong between us and a server; what needs a real one is in test_connection and test_like_ssh."""
 
-from __future__ import annotations
-
 import errno
 from dataclasses import dataclass, field
 from pathlib import Path

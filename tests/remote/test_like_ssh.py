@@ -1,7 +1,5 @@
 """Where ssh(1) gets in, we get in, and where it does not, neither do we: both are run, with one configuration."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

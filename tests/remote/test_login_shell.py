@@ -1,7 +1,5 @@
 """Which shell a host's scripts are fed to: who is asked, how often, and what an answer makes of it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """ssh(1) as the transport: what is its own. That it does all that Paramiko does is in test_connection and test_like_ssh."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

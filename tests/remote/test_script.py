@@ -1,7 +1,5 @@
 """The batch script, on every sh that this machine has: what is fed to sshd's sh is fed to a local one here."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

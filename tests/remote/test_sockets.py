@@ -1,7 +1,5 @@
 """TCP and ProxyCommands below SSH; no sshd is needed."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

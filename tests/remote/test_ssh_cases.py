@@ -4,8 +4,6 @@ Sources: paramiko/paramiko#1297, #1544, #1951, #1992, #2111, #2522, #2632; fabri
 canonical/libssh#10; quantumsheep/sshs#124; PowerToysRun-SSH#2; ssh_config(5). The others are of the same kinds, our own.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """`hosts --json` against `ssh -G`, on random configurations."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

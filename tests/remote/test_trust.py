@@ -1,7 +1,5 @@
 """A key that nobody has vouched for is never accepted: the policy that Paramiko asks about every key, without a server."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

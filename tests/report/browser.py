@@ -1,7 +1,5 @@
 """A real browser without a window, by the WebDriver protocol: chromium and its chromedriver, where they are on PATH."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

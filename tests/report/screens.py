@@ -1,7 +1,5 @@
 """What a person sees: a program on a real pseudo-terminal, and a terminal's own reading of what it wrote."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

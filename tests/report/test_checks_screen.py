@@ -1,7 +1,5 @@
 """What `check` shows at 80, 100 and 160 columns: nothing wider than the screen, the answer right above the prompt."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.checks.table import ALL, run_all_checks

@@ -1,7 +1,5 @@
 """What the terminal shows at 80, 100 and 160 columns: no word broken, five nodes on a screen, one name for each step."""
 
-from __future__ import annotations
-
 import io
 import re
 from collections.abc import Sequence

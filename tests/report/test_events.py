@@ -1,7 +1,5 @@
 """Events for programs: a line each, as they happen; and no reader can hold up what is done."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The post-mortem as a person sees it: in a real browser, light and dark, on a desk, on a phone and on paper."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

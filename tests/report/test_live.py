@@ -1,7 +1,5 @@
 """The live view: what it shows as values, and what a real terminal makes of it. The clock is a number."""
 
-from __future__ import annotations
-
 import random
 import re
 

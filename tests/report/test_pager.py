@@ -1,7 +1,5 @@
 """A plan that is longer than the terminal goes through the pager; one that fits, or is piped, does not."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.report.screens import seen

@@ -1,7 +1,5 @@
 """Both reports say who ran what, which hosts were declared dead, and what the diagnosis saw."""
 
-from __future__ import annotations
-
 import getpass
 import socket
 

@@ -1,7 +1,5 @@
 """`support RUN`: one archive, without anybody's names."""
 
-from __future__ import annotations
-
 import io
 import json
 import tarfile

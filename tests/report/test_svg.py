@@ -1,7 +1,5 @@
 """The post-mortem's pictures, summary and ticket: as many bars as steps, nothing loaded, readable in light and dark."""
 
-from __future__ import annotations
-
 import re
 from html.parser import HTMLParser
 from typing import Any

@@ -1,7 +1,5 @@
 """The journal of a run, told again: on the terminal, as JSON, as one HTML file."""
 
-from __future__ import annotations
-
 import json
 import os
 from html.parser import HTMLParser

@@ -1,7 +1,5 @@
 """The last screen of an undo."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cli.context import settings

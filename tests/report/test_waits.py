@@ -1,7 +1,5 @@
 """What takes longer than a moment gets a line, and another every 30 s. The clock is a number."""
 
-from __future__ import annotations
-
 import io
 import random
 import re

@@ -1,7 +1,5 @@
 """Wording of reports: suggested commands keep the options given, plurals are right, nothing is said twice."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

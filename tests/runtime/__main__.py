@@ -1,7 +1,5 @@
 """The program with the stand-in runtime in it: `python -m tests.runtime WORD…` is `fleetrecover WORD…`."""
 
-from __future__ import annotations
-
 import sys
 
 from fleetrecover import runtime

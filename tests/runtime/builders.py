@@ -1,7 +1,5 @@
 """Rancher's single container, with its volume on this machine."""
 
-from __future__ import annotations
-
 from fleetrecover.commands.rancher import HOME
 from fleetrecover.model import Host
 from fleetrecover.runtime.container_facts import read_etcd_containers

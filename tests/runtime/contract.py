@@ -1,7 +1,5 @@
 """What every runtime must do, whatever it runs: on values here, and on a real host in `tests/e2e/test_runtimes.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

@@ -4,8 +4,6 @@ It is no product: nothing but the tests starts a process again after a reboot. I
 engine. Each instance has a directory below ROOT: `run` (what defines it, as JSON), `id`, `policy`, `created`, `pid`, `log`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Which inspected containers count as etcd."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.model import Result

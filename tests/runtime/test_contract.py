@@ -1,7 +1,5 @@
 """The contract of the seam, on values: docker, podman, and the stand-in that has no engine."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which etcd containers on a host belong to the cluster, from what `docker inspect` shows."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Manifests of static pods: what is made of them, and what is refused by name."""
 
-from __future__ import annotations
-
 import base64
 import copy
 from collections.abc import Mapping

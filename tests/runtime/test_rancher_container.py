@@ -1,7 +1,5 @@
 """Where Rancher's single container keeps its etcd, read by the real script from a volume on this machine."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.commands.rancher import HOME

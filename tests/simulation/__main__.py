@@ -4,8 +4,6 @@ The seed is printed; without one it is drawn. Histories are numbered, so that on
 `--seed N --only NUMBER`. All cores are used.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

@@ -1,7 +1,5 @@
 """What lies on a disk of the model, as the readers would tell it: as a Log, and as the bytes of WAL and .snap."""
 
-from __future__ import annotations
-
 from array import array
 from dataclasses import replace
 from typing import TYPE_CHECKING

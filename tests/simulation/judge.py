@@ -14,8 +14,6 @@ can tell of: it is counted apart (`outside`), and only if an omniscient judge ag
   have decided otherwise in a place that was decided before.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence

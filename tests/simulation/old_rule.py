@@ -3,8 +3,6 @@
 Kept to show that the model finds histories in which it loses what it calls provably complete.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.cluster.members import logs_needed_for_all_writes

@@ -19,8 +19,6 @@ A log is held whole, for the judge; `first` and `snap` of a disk say which part 
 counts as acknowledged as soon as any leader's commit covers it, which is earlier than etcd tells its client.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field

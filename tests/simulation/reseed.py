@@ -12,8 +12,6 @@ The dead who come back are fewer than a quorum of any membership that the chosen
 each other, and nothing that is written on other disks can keep them from it.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields

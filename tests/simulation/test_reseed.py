@@ -1,7 +1,5 @@
 """Reseed in the model: nothing is lost; and the model notices where one of its rules is broken."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

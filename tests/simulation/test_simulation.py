@@ -1,7 +1,5 @@
 """Random histories of a modelled Raft cluster; `python -m tests.simulation` does ten thousand, and nightly a hundred thousand."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 In the one nobody has touched a disk, and it must be said. So whatever rule reads disks says it in the other, too.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
 

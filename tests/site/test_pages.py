@@ -1,7 +1,5 @@
 """The pages: every command parses, every link resolves, quoted output is current, and Chinese matches English."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """Snapshot files for the tests: whole, damaged, and packed in every way."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -1,7 +1,5 @@
 """A real S3 server on loopback (`rclone serve s3`), and a relay in front of it that cuts transfers."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

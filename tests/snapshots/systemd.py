@@ -3,8 +3,6 @@
 Nothing of it reaches the machine: its files are a tmpfs, its cgroups are below one of ours, it has no network.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """What a snapshot file is, and how little of it is believed."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import zipfile

@@ -1,7 +1,5 @@
 """The bucket as a snapshot store, against a real S3 server on loopback."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Other clusters' uploads in the same folder neither hide ours nor count as ours, and cost few downloads."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.fakes.backups import HOUR, BackedUpCluster, stamp

@@ -1,7 +1,5 @@
 """One row for each content, the newest marked, the losses reckoned, and a name found or a near one told."""
 
-from __future__ import annotations
-
 import io
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A snapshot is dated by the name that a person's job gives it, but that date alone neither chooses nor deletes it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

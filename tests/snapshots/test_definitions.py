@@ -1,7 +1,5 @@
 """The members' definitions that are stored with a snapshot: what they hold, what they omit, and where they are found."""
 
-from __future__ import annotations
-
 import io
 import json
 import zipfile

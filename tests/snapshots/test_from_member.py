@@ -1,7 +1,5 @@
 """A member's own database as a snapshot, read where it lies by the commands themselves."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from pathlib import Path

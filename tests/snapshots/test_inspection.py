@@ -1,7 +1,5 @@
 """A node's reader and the workstation's say the same of the same file, and an intact snapshot stays on its node."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

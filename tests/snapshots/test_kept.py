@@ -1,7 +1,5 @@
 """A snapshot with data that a run gave up outlives its maker's retention, and hosts do not prune each other's files."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 from unittest import mock

@@ -1,7 +1,5 @@
 """The time and the encryption keys that a snapshot's values show."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from fleetrecover.snapshots.kubernetes import KubernetesContent, read_kubernetes_content

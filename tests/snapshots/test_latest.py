@@ -1,7 +1,5 @@
 """`latest` is this cluster's newest intact snapshot, in any time zone, a shared bucket or a crowded directory."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

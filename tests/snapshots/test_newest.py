@@ -1,7 +1,5 @@
 """Every command finds the same newest snapshot, and says what it could not see or had to skip."""
 
-from __future__ import annotations
-
 import os
 import shlex
 

@@ -1,7 +1,5 @@
 """How far a transfer is: it stands in the line of its node, on a real terminal, and not a byte of it where there is none."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

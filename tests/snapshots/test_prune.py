@@ -1,7 +1,5 @@
 """What is superfluous: points in time, never the newest, and what somebody named only if that is said."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The last good snapshots are kept and offered, even after a wrong clock or an emptied cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 

@@ -1,7 +1,5 @@
 """`snapshot save` takes a new snapshot or refuses, and replaces no file."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """`snapshot schedule` reads what is installed, marks keep lost data, and `check` judges each place: both sides of each guard."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Without `--keep`, `prune` leaves a series to its maker, and it never counts the files of a share as each host's own."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

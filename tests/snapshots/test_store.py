@@ -1,7 +1,5 @@
 """Backups as people have them: copies of a database without a checksum, in any container and under any name."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

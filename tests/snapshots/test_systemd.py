@@ -1,7 +1,5 @@
 """The schedule where systemd runs: the units as systemd-analyze sees them, and a real systemd that runs them."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """A snapshot is unpacked once, whichever command meets it first."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

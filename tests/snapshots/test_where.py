@@ -1,7 +1,5 @@
 """Where things lie: a snapshot by its path on the nodes, where a save has put it, and how etcd was started when nobody knows."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

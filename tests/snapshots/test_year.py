@@ -9,8 +9,6 @@ The interval is two weeks, so that every snapshot of the year is really taken. R
 delete snapshots too. Only a run can save a file from them, so rule 3 does not bind them after a wipe.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import shlex

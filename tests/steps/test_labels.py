@@ -1,7 +1,5 @@
 """Each step has one name in words, and every wait a limit; runs by the end of their ids."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

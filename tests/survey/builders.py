@@ -1,7 +1,5 @@
 """A fleet over the fake transport, in which one node may give malformed answers."""
 
-from __future__ import annotations
-
 import random
 
 from fleetrecover.model import Command, Host

@@ -1,7 +1,5 @@
 """What the survey does by itself between its looks at the nodes."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Iterable, Sequence

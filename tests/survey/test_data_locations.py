@@ -1,7 +1,5 @@
 """Where an etcd's files are, by what its container says: in a mount, in the container itself, the WAL apart, in a file."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A file arrives as it is, crosses the link compressed if it can, and is bounded after unpacking too."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import random

@@ -1,7 +1,5 @@
 """When the end of a run reads logs, databases and surroundings again."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

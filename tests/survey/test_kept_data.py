@@ -1,7 +1,5 @@
 """What a run keeps is compared with what serves, write by write, where revisions and terms tell of no difference."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """One odd node among sound ones, in every command that looks: it is a row with a problem, and the others are as they are."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

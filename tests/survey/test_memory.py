@@ -1,7 +1,5 @@
 """What the bastion holds of a log that does not pack, as an encrypted cluster's: one segment, once."""
 
-from __future__ import annotations
-
 import os
 import tracemalloc
 from base64 import b64encode

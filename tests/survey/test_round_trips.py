@@ -1,7 +1,5 @@
 """How many conversations a look at a fleet waits for, one after another: counted, not timed."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Which certificates and keys a host may be given, from another host or from RKE's state in etcd."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Members are compared at the revision of the one that has most: who lacks it is told, and is no part of a whole cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

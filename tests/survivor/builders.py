@@ -1,7 +1,5 @@
 """Values shared by the tests of the survivor choice."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from fleetrecover.facts import Certificate

@@ -1,7 +1,5 @@
 """Unreachable hosts that may run a member must be accounted for before a recovery."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -3,8 +3,6 @@
 Each was seen on real etcd (facts of the project; `tests/harness/histories.py` counts most of them again).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

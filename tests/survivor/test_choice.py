@@ -1,7 +1,5 @@
 """The choice of the survivor, the proof that it is complete, and the WALs that do not count as evidence."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """How earlier runs weaken the proof of a choice, and the findings for disqualified WALs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The reasons and numbers that the choice of a survivor reports."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The voter sets that may have acknowledged a write, and the highest commit index, over all readable WALs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

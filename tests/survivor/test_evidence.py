@@ -1,7 +1,5 @@
 """The evidence around the choice of a survivor: slow or wiped members, the loss window, host findings and probes."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The loss window and the write rate that are reported when too few WALs are readable."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A WAL mixes two histories ("grafted") if a term in it begins without the leader's empty entry."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.etcd.log import Log

@@ -1,7 +1,5 @@
 """Wiped or rolled-back disks: when a WAL is proven to have lost entries, and when that is only suspected."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

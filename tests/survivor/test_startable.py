@@ -1,7 +1,5 @@
 """Which members can be started as they are, and which must be accounted for first."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

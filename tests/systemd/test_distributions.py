@@ -1,7 +1,5 @@
 """k3s's and RKE2's own etcd as values: by the settings that they write, and before they have written any."""
 
-from __future__ import annotations
-
 import traceback
 from dataclasses import replace
 from pathlib import Path

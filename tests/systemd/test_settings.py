@@ -1,7 +1,5 @@
 """What starts an etcd, as systemd shows it: Kubespray's, Debian's and Red Hat's units, and those with a configuration file."""
 
-from __future__ import annotations
-
 import base64
 import subprocess
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """What is saved of a survey can be read back, whatever sort of runtime a definition is of."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What comes from a node is read within bounds, and whatever is wrong with it is an error of ours that says what."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import logging

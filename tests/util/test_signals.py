@@ -1,7 +1,5 @@
 """Ended by a signal: nothing secret is left in a file, the nodes are let go, and the exit code is the signal's."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -1,7 +1,5 @@
 """Text from a node, shown: nothing of it acts on a terminal, and it can always be printed."""
 
-from __future__ import annotations
-
 import io
 import json
 

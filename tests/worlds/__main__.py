@@ -7,8 +7,6 @@ With `--lives`, each cluster goes through several outages (`outage_series.py`). 
 (`manual_changes.py`).
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

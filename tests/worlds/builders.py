@@ -1,7 +1,5 @@
 """Building blocks for hand-written scenarios: create a cluster, stop, wipe or replace hosts, and run commands."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

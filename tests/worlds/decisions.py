@@ -4,8 +4,6 @@ The summaries are stored in `decided.txt`, which `python -m tests.golden --write
 a change to the rules. The wording of messages does not affect it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

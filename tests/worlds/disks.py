@@ -5,8 +5,6 @@ sees only what etcd would have written: real WAL and `.snap` bytes go through `f
 logs have every field that a real node's have.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -11,8 +11,6 @@ It follows behaviour observed on real etcd:
 - A leader without quorum steps down.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace

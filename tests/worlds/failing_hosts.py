@@ -5,8 +5,6 @@ F2: when the lost hosts run again beyond a partition, no second cluster serves b
 F3: a run that has left the host out ends with 10, takes writes, and names the host.
 """
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Only the parts that do I/O are replaced: the survey, the hashes, step execution, the lock and the journal.
 """
 
-from __future__ import annotations
-
 import re
 import traceback
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Parse hints as an operator reads them: shell commands for a host, fleetrecover commands and manual repairs."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -6,8 +6,6 @@ the disks, so messages are not modelled (tests/simulation models them). Two diff
 in the model, and an assertion checks for that.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace

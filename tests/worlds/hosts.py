@@ -1,7 +1,5 @@
 """A mock host: its disk, containers, etcd process and run directories, and the facts that a survey reads from it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from functools import cache

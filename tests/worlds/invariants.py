@@ -1,7 +1,5 @@
 """The invariants, one named function each, and the tally of their violations over many scenarios."""
 
-from __future__ import annotations
-
 import io
 import re
 from collections import Counter

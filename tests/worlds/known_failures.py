@@ -4,8 +4,6 @@ Remove an entry together with its fix; `python -m tests.worlds` lists the entrie
 matches no entry fails the suite.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from tests.worlds.invariants import Count

@@ -4,8 +4,6 @@ The oracle queries etcd itself, through etcdctl and its files. The operator read
 commands in its hints on the hosts exactly as printed.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import shlex

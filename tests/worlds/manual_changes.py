@@ -20,8 +20,6 @@ It also adds these invariants:
 - L8: once `recover` and `verify` have exited 0, everything restarts by itself after a power cut.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import contextmanager

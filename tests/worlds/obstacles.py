@@ -3,8 +3,6 @@
 python -m tests.worlds.obstacles    # the share that ends well, and what went wrong in the rest
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import re

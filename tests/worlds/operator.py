@@ -5,8 +5,6 @@ person on site would know: whether the host will return, and which cluster is th
 (restore a snapshot, inspect the files, fix the inventory) ends the scenario as "escalated".
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Callable, Hashable, Iterator

@@ -1,7 +1,5 @@
 """Ground truth that the product cannot see: the acknowledged writes, the disks that hold them and the available members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

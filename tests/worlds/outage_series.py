@@ -5,8 +5,6 @@ replaced, clients write, and old runs are undone or cleaned. Hints are not follo
 of an acknowledged write.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field, replace
 

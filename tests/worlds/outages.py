@@ -1,7 +1,5 @@
 """Generate an outage from a seed: the fault of each disk, container and host, and the order in which the hosts restart."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ A seed fixes the hosts and their disks. Later events depend on the product's adv
 A scenario that needs a later state therefore runs its own commands, and triggers its fault on a condition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tests.worlds import invariants, oracle

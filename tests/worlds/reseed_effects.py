@@ -1,7 +1,5 @@
 """The effects of reseed steps on mock hosts: stage each host's data from the survivor's, boot a copy, install the data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial

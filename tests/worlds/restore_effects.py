@@ -3,8 +3,6 @@
 A world has one snapshot, `World.snapshot`, which is a copy of a disk.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial

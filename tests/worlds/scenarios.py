@@ -1,7 +1,5 @@
 """Helpers for hand-written scenarios on mock hosts: interrupted runs and manual restores."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

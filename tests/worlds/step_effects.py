@@ -4,8 +4,6 @@ Each effect checks the current state first, as the scripts in `commands/actions.
 power cut can occur between any two effects.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace

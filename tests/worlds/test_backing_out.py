@@ -4,8 +4,6 @@ The operator then types what the screen offers: the undo, or the same command ag
 A restore and its undo also begin from broken clusters, and there the operator asks `diagnose` what to do.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """An undo that has stopped no member and moved no data binds nobody. Any other can only be finished."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

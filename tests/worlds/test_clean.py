@@ -1,7 +1,5 @@
 """How `clean` reports a backup whose history has diverged from the live cluster's."""
 
-from __future__ import annotations
-
 import random
 
 from tests.worlds import outage_series

@@ -1,7 +1,5 @@
 """Compare the decisions in generated scenarios with `decided.txt`, to show which of them a change to the rules affects."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.golden.test_golden import same

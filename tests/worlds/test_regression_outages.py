@@ -1,7 +1,5 @@
 """Regression tests for single outages. Each asserts its state, and that following the advice resolves it safely."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.facts import RESEED, RESET, ROLE_LABEL, RUN_LABEL, Role

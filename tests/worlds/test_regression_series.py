@@ -3,8 +3,6 @@
 If a change to the product moves a seed away from its state, write the scenario out like those in the last section.
 """
 
-from __future__ import annotations
-
 import random
 
 import pytest

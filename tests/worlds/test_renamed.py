@@ -1,7 +1,5 @@
 """A container was renamed while its etcd is available: `recover` restores the name, and `undo` reverts only that."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from dataclasses import replace

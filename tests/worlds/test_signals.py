@@ -1,7 +1,5 @@
 """Ctrl-C leaves no serving member with a blocked unit, and the run can still be resumed or undone."""
 
-from __future__ import annotations
-
 import itertools
 import signal
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The undo of a restore neither stops a serving cluster for good, nor lowers its revision unasked."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

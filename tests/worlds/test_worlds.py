@@ -1,7 +1,5 @@
 """Run generated scenarios in the unit suite, and check that the invariants catch injected bugs."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from dataclasses import replace

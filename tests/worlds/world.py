@@ -1,7 +1,5 @@
 """The state of a scenario: mock hosts, their etcd members, the acknowledged writes and the survey that they produce."""
 
-from __future__ import annotations
-
 import copy
 import random
 from collections.abc import Callable, Hashable

@@ -1,7 +1,5 @@
 """`drill`: build a lab, break it and recover it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Annotated

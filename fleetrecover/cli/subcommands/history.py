@@ -1,10 +1,8 @@
 """`history` and `undelete`: see what was deleted, and bring it back into the running cluster."""
 
-from __future__ import annotations
-
 import os
 import re
-from typing import TYPE_CHECKING, Annotated, TypeVar
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -28,7 +26,6 @@ if TYPE_CHECKING:
     from fleetrecover.kubernetes.objects import ObjectName
 
 app = typer.Typer()
-_T = TypeVar("_T", str, int)
 
 _Namespace = Annotated[
     list[str] | None,
@@ -244,7 +241,7 @@ def undelete(
         raise typer.Exit(Degraded.code)
 
 
-def _distinct_option_values(option_value: list[_T] | _T | None) -> list[_T]:
+def _distinct_option_values[T: (str, int)](option_value: list[T] | T | None) -> list[T]:
     """Return the distinct values of an option. A program that calls the command's function may pass a single one."""
     if option_value is None:
         return []

@@ -1,7 +1,5 @@
 """`fleetrecover hosts`."""
 
-from __future__ import annotations
-
 import typer
 
 from fleetrecover.cli.context import print_json, settings

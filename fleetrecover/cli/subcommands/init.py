@@ -1,7 +1,5 @@
 """`init`: write an inventory by querying one node, or from another tool's file."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated

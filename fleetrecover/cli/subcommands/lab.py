@@ -1,7 +1,5 @@
 """`fleetrecover lab …`: manage a local practice cluster. Results go to stdout, and progress to stderr."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """`fleetrecover completion` and `fleetrecover manual`."""
 
-from __future__ import annotations
-
 import sys
 from typing import Annotated
 

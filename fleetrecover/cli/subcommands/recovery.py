@@ -1,7 +1,5 @@
 """`survey`, `diagnose`, `plan`, `recover`, `verify`, and the single steps behind `fab`."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """`runs`, `report`, `undo` and `clean`: the commands that work on past runs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

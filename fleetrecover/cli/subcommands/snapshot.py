@@ -1,7 +1,5 @@
 """`fleetrecover snapshot …`. Results go to stdout, and progress to stderr."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`run-config` and `inspect`: read-only tools for one container or one file."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Annotated

@@ -4,8 +4,6 @@ The inventory may then be one side of a split. A member that was wiped or restor
 its former peers, which have the data, keep calling it.
 """
 
-from __future__ import annotations
-
 from fleetrecover.cluster.members import addresses_of
 from fleetrecover.cluster.symptoms import addresses_outside_inventory, is_sole_member, unknown_peer_error
 from fleetrecover.diagnosis.advice import format_host_entries

@@ -1,7 +1,5 @@
 """Findings about the certificate files that etcd's configuration names, and those of kubeadm's control plane."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.cluster.certificates import list_tls_file_faults

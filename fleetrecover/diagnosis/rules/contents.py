@@ -4,8 +4,6 @@ A starting member exits if a running peer's hash differs, whichever of the two i
 therefore be the sound majority. Their logs cannot tell: equal logs do not prove equal content.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Set
 from dataclasses import replace
 

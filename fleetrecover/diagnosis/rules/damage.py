@@ -1,7 +1,5 @@
 """Findings about members whose files are damaged, and about what can be salvaged from them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

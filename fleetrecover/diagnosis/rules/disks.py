@@ -4,8 +4,6 @@ and data that cannot be moved.
 An absent disk is worded once for all the hosts that lack it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace

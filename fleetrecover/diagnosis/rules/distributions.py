@@ -1,7 +1,5 @@
 """Findings about etcd's programs on k3s and RKE2 servers. Diagnosing and replacing a member work without them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.cluster.distributions import embedded_etcd_version, k3s_or_rke2_server_of, lacks_etcd_binaries

@@ -3,8 +3,6 @@
 None of these causes is in the data, so no advice here offers a reset.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations
 

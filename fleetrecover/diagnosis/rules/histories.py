@@ -1,7 +1,5 @@
 """Findings about conflicting data: a cluster that was wiped, a member that is listed twice, and diverged logs."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Findings about the hosts that etcd runs on: clocks, alarms, disk space, the database quota and peer ports."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.cluster.certificates import list_tls_file_faults

@@ -4,8 +4,6 @@ Some of them say why we must not stop, start or move a node's etcd. `planning.gu
 such a node. For a healthy node they are only notes, because no plan touches it.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Findings about the cluster's membership."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Findings about what etcd, or a recovery, needs from a host beside its data: paths, programs, an image, its peers' trust."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.cluster.certificates import list_tls_file_faults

@@ -1,7 +1,5 @@
 """Findings about Rancher's single container, which is never stopped or started, and the way to recover its data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ responds, the fault is most likely on the workstation's side (network, gateway, 
 would leave nothing to recover.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ recovery without it would succeed and lose that data silently. So the operator h
 `--survivor`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

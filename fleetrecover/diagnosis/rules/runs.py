@@ -1,7 +1,5 @@
 """Findings about our own runs: open ones, interrupted undos, and the backups of closed ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Protocol
 

@@ -5,8 +5,6 @@ With the initial cluster state `new`, that bootstraps a new, empty cluster. So e
 that would stop a supervised container is refused. The exception is a systemd unit that we can keep from starting.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import describe_instance, instance_noun_for

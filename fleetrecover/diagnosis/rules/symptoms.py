@@ -3,8 +3,6 @@
 `recover` fixes none of these, so they wait for the operator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from fleetrecover.cluster.histories import is_data_given_up

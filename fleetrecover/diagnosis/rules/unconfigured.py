@@ -1,7 +1,5 @@
 """A new machine on which etcd's package was installed, and has started a cluster of its own on localhost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from fleetrecover.cluster.histories import is_data_given_up

@@ -1,7 +1,5 @@
 """Findings about what a survey could not see: missing programs, disks that are not mounted, and probes that failed."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 

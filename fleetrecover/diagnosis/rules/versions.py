@@ -18,8 +18,6 @@ source, not tested: an etcd older than its data exits, and 3.5 does not start du
 version would start on which data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """End the restart delay of the control plane, once etcd serves. A failure here never fails the recovery."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field, replace
 

@@ -3,8 +3,6 @@
 Repeating the command resumes it: the plan is made from the nodes' state, so a rerun finds less to do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace

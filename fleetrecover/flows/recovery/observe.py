@@ -3,8 +3,6 @@
 The survey is completed with what only this workstation's journals know about earlier runs.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager

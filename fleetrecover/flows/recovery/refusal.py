@@ -1,7 +1,5 @@
 """The error with which a recovery ends before it begins."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy

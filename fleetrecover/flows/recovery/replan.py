@@ -1,7 +1,5 @@
 """Plan the rest of a recovery in which hosts have failed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Apply a confirmed recovery plan, repair what remains, and verify the result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial

@@ -4,8 +4,6 @@ A step runs only if everything before it in the plan is done, so this is as safe
 `fab` task has confirmed is not confirmed again. After the last step, `finish_run` verifies and closes the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from shlex import quote

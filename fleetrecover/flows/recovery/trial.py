@@ -5,8 +5,6 @@ network. Its state is reported, and then the copy and the container are removed.
 interrupted one left.
 """
 
-from __future__ import annotations
-
 import posixpath
 import secrets
 import time

@@ -4,8 +4,6 @@ Repeating the command resumes it, because the plan is made from the nodes' state
 journal and the backup directory with `recover`, so `undo` and `clean` also work on a restore.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

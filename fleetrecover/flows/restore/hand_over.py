@@ -5,8 +5,6 @@ RKE's own restore accepts them. It needs the cluster's state file, and a zip wit
 on a host.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import posixpath

@@ -1,7 +1,5 @@
 """The read-only half of a restore: survey the hosts, fetch and check the snapshot, and make the plan."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

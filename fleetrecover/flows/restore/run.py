@@ -1,7 +1,5 @@
 """Apply a confirmed restore plan, and verify the result."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import nullcontext

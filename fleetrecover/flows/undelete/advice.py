@@ -1,7 +1,5 @@
 """What `undelete` advises for the objects that it does not replace, never deletes, or finds only in an earlier snapshot."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 No key is deleted, and only `--replace` overwrites an object. Repeating the command finishes an interrupted run.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass, field, replace

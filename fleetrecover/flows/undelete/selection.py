@@ -3,8 +3,6 @@
 It can miss other keys of the same deletion, and changes that were made just before it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 

@@ -1,7 +1,5 @@
 """`clean` deletes a run's backups once the cluster is healthy. It can be interrupted and repeated."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -3,8 +3,6 @@
 It uses the loop in `session.py`, and can be interrupted and repeated. `cleanup.py` shares its environment and report.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field, replace

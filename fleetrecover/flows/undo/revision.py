@@ -1,7 +1,5 @@
 """Raise the revision of the data that an undo has put back, with a recovery that reseeds the cluster from it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy

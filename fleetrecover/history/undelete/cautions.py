@@ -1,7 +1,5 @@
 """What does not come back with an object: a volume's data, a service's load balancer, and a definition's resources."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 
 from fleetrecover.etcd.history import KeyHistory, KeyWrite

@@ -1,7 +1,5 @@
 """Wanted keys that hold something else now: which of them `--replace` must leave as they are, and what to do instead."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field

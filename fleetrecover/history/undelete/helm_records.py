@@ -1,7 +1,5 @@
 """Decide which records of a Helm release come back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from fleetrecover.commands.history import split_into_txn_batches

@@ -3,8 +3,6 @@
 etcd does not record who deleted a key or why. Where several deletions match, only the operator knows which was the accident.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The writes that a recovery went on without, as a member that missed it still has them, and how to get them back."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace

@@ -1,7 +1,5 @@
 """The order in which objects come back, so that a controller or operator finds what an object needs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from enum import IntEnum, auto
 

@@ -1,7 +1,5 @@
 """Decide which keys of a history go back into the running cluster, in which order, and what the operator must look at."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial

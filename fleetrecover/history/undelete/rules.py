@@ -16,8 +16,6 @@
 tests/history/undelete/test_rules.py checks all but the fourth on drawn accidents.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol

@@ -5,8 +5,6 @@ Ansible), Kubespray's `ip`, `access_ip`, `etcd_member_name`, `etcd_deployment_ty
 kubeasz's `hosts` is recognized by its `bin_dir` and `ca_dir`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace

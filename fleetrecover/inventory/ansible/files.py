@@ -1,7 +1,5 @@
 """Read an Ansible inventory from a file or a directory, with the group_vars and host_vars beside it."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Iterator, Mapping

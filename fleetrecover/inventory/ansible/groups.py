@@ -6,8 +6,6 @@ by `ansible_group_priority`, then by name; then its own. The files of group_vars
 of host_vars/ last of all. A priority in group_vars/ means nothing: those files are read in the order that it would make.
 """
 
-from __future__ import annotations
-
 import re
 import string
 from collections.abc import Iterator, Mapping

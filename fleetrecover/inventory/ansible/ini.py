@@ -1,7 +1,5 @@
 """An Ansible inventory in its INI form, as ansible-core 2.19's plugins/inventory/ini.py reads it."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Read an inventory with `ansible-inventory --list`, if Ansible is installed."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Parse the ssh(1) options in Ansible's variables into the jump host, the login, and the remaining options."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """An Ansible inventory in YAML (ansible-core 2.19's plugins/inventory/yaml.py), and the JSON that `--list` prints."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Check that the confirmed plan still holds once every etcd is stopped and its log is final."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from itertools import takewhile
 

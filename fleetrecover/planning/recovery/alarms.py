@@ -1,7 +1,5 @@
 """Plan what follows from an alarm: freeing space under NOSPACE, and warning the clients of a CORRUPT member."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.cluster.distributions import lacks_etcd_binaries

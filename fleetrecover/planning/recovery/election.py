@@ -1,7 +1,5 @@
 """Choose a member to campaign right after start-up, so that the cluster does not wait for an election timeout."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit

@@ -7,8 +7,6 @@ the leader, momentary health, log progress, process states, clocks and sizes.
 Saved plans store the fingerprint, so the keys and values of the basis must never be reworded.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 

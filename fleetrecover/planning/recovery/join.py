@@ -1,7 +1,5 @@
 """Add hosts as members: prepare, add, start, promote, and switch to their own instances."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ A plan is always built from what the nodes show, never from a saved position, so
 missing steps. Each recovery method documents and checks its own invariants.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.cluster.certificates import list_tls_file_faults

@@ -1,7 +1,5 @@
 """Repair a cluster that has quorum: remove dead members, start those that have their data, and replace the rest."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Plan the start of members that still have their data, and of the control plane that depends on them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of

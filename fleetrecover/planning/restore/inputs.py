@@ -1,7 +1,5 @@
 """The inputs and the plan of a restore, as values."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any

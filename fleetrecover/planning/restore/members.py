@@ -1,7 +1,5 @@
 """The membership of a restored cluster: its hosts, their definitions, and what is recorded about it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

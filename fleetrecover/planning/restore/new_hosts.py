@@ -1,7 +1,5 @@
 """Definitions for a restore onto hosts that have no etcd: each for its own address, all with one `--initial-cluster`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -11,8 +11,6 @@ Invariants:
 - systemd units are held once the data is staged, a serving member's only as it is stopped, and released last (see `units`).
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Refuse a restore while the old cluster may be serving, or if the snapshot does not belong here."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 

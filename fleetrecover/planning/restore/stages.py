@@ -1,7 +1,5 @@
 """The stages of a restore."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any

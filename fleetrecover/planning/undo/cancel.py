@@ -1,7 +1,5 @@
 """Plan the cancellation of an undo that has not begun. It is the first stage of every other run."""
 
-from __future__ import annotations
-
 from fleetrecover.cluster.interrupted import list_idle_undos
 from fleetrecover.cluster.obstacles import cannot_write_run_files
 from fleetrecover.cluster.runs import Run, run_paths

@@ -1,7 +1,5 @@
 """Plan `clean`, and refuse it where a backup has data that the cluster lacks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

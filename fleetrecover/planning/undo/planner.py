@@ -6,8 +6,6 @@ the recovered cluster, whose cluster id it shares. The member with the most data
 quorum without it, having no data or too little, are not started.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 

@@ -7,8 +7,6 @@ the restore must have recorded that they agreed. Any other undo starts the old d
 If that would lower the revision of a restored cluster that serves, it needs `--keep-revision`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

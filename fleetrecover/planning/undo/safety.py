@@ -3,8 +3,6 @@
 Zero and unknown are different values: if the survivor or its proof cannot be read, the writes since the run are None.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Decide which members may start after an undo, and which starts first."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 

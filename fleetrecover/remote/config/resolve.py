@@ -10,8 +10,6 @@ So Match, Include, comments, quotes and CanonicalizeHostname mean what they mean
 A workstation without ssh(1) gets OpenSSH's defaults, provided that it has no configuration.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

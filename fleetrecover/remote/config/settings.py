@@ -4,8 +4,6 @@ What the inventory says of user, port and gateway is given to ssh when it is ask
 Nothing in the ssh configuration can loosen the check of host keys: StrictHostKeyChecking is not read.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import re
@@ -15,7 +13,6 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
-from typing import Generic, TypeVar
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError
@@ -43,9 +40,6 @@ _FAMILIES = {"inet": socket.AF_INET, "inet6": socket.AF_INET6}
 _SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 AGENT = "SSH_AUTH_SOCK"
 """The variable that names the agent's socket."""
-
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V")
 
 
 @dataclass(frozen=True)
@@ -135,7 +129,7 @@ class Target:
         return (*self.gateway.gateways, self.gateway) if self.gateway is not None else ()
 
 
-class Once(Generic[K, V]):
+class Once[K: Hashable, V]:
     """A thread-safe cache that computes each key once while other threads wait. It caches errors too."""
 
     def __init__(self) -> None:

@@ -4,8 +4,6 @@
 ssh_config(5), TOKENS and ENVIRONMENT VARIABLES.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import re

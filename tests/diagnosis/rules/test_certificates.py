@@ -1,7 +1,5 @@
 """Certificates that have expired or are not valid yet."""
 
-from __future__ import annotations
-
 import ipaddress
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """A database with revisions that its WAL lacks: no member may be added from that WAL."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

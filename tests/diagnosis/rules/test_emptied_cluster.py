@@ -1,7 +1,5 @@
 """A cluster that was wiped and bootstrapped again looks healthy, and is reported."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Findings about a host's clock, certificates, disk space, ports and leftovers, and their thresholds."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any

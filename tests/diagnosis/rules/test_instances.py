@@ -1,7 +1,5 @@
 """Findings about a single node's etcd instance."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

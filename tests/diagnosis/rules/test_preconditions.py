@@ -1,7 +1,5 @@
 """Preconditions are checked before the first change, and only for the remedies that need them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

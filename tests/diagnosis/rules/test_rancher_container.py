@@ -1,7 +1,5 @@
 """What is said about Rancher's single container, which is never stopped or started."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy

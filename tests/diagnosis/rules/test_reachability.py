@@ -1,7 +1,5 @@
 """The findings and the advice for unreachable hosts and members."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

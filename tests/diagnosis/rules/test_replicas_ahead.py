@@ -1,7 +1,5 @@
 """Replicas with writes that the survivor lacks block the recovery, and the advice matches what `recover` does."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Detection of the supervisors that start etcd: systemd units, cron, Compose and orchestrators."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Missing, empty or invalid TLS files are detected on the node and reported before etcd is started."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from dataclasses import replace

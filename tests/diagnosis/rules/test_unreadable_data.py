@@ -1,7 +1,5 @@
 """Data that could not be probed is not lost data, and etcd cannot start on a WAL without a matching database."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

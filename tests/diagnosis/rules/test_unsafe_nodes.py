@@ -1,7 +1,5 @@
 """A node that is unsafe to change is reported by `diagnose`, and a plan that would change it is refused."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

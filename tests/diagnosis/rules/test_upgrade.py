@@ -1,7 +1,5 @@
 """Findings about data that would break an upgrade to etcd 3.6 or 3.7, and the advice for each version."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """An etcd version that cannot start on the data is reported before anything is stopped."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Recovery when hosts have new addresses."""
 
-from __future__ import annotations
-
 from fleetrecover.model import Fleet
 from tests.worlds.builders import (
     product,  # noqa: F401 - pytest finds the fixture by its name

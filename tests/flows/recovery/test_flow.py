@@ -1,7 +1,5 @@
 """When `recover`, `plan` and the fab tasks repeat the survey, and what they refuse afterwards."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """An etcd that the operator stopped with the suggested command is still known, and starts again later."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from dataclasses import replace

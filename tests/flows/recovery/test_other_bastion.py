@@ -1,7 +1,5 @@
 """A run is continued from a bastion with other host names or another clock."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

@@ -1,7 +1,5 @@
 """An interrupted run is finished safely after hosts have lost data or an empty cluster has started beside it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

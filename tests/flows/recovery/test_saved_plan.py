@@ -1,7 +1,5 @@
 """Before the first change, `recover` refuses an edited plan and a fleet that changed since the plan was made."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """A second host or disk is lost during or after a run: the best remaining data is never given up."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

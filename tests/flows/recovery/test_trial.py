@@ -1,7 +1,5 @@
 """A trial locks the nodes before it writes a journal, and the journal records its outcome."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import SimpleNamespace

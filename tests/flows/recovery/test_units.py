@@ -1,7 +1,5 @@
 """`recover` holds the systemd units, repeats the survey, and releases the units if the plan has changed."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from dataclasses import replace

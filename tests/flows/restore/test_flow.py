@@ -1,7 +1,5 @@
 """A restore that fails before the fence releases its units, and one that fails later keeps them held."""
 
-from __future__ import annotations
-
 import signal
 from typing import Any
 from unittest import mock

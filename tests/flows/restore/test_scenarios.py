@@ -1,7 +1,5 @@
 """A restore when hosts may still serve, a host comes back, or the snapshot file is gone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """`clean` asks before it removes data that the serving cluster lacks."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.worlds import outage_series

@@ -1,7 +1,5 @@
 """`undo` and `clean` on a fake fleet: what they check again after the prompt, and what they refuse."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`undo` after the fleet has changed: it never hides the only copy, and never disturbs a cluster that serves."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

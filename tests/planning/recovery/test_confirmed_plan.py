@@ -1,7 +1,5 @@
 """The confirmed plan is compared with a fresh one after every etcd is fenced."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

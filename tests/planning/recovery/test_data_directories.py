@@ -1,7 +1,5 @@
 """Plans for data directories that lack space, need a work directory or contain mount points."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which member is prompted to campaign after the start, and when the election timeout is awaited instead."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

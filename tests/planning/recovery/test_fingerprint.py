@@ -1,7 +1,5 @@
 """A plan's fingerprint covers the facts that decide the plan, and ignores those that change on their own."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The steps that a plan gives each host, in cases that differ only slightly."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

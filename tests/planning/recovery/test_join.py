@@ -1,7 +1,5 @@
 """The steps for one joining host, depending on how far it has got."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The names that fenced containers are given."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.commands.paths import RunPaths

@@ -1,7 +1,5 @@
 """The planner's safety conditions. Each test fails if its condition is inverted or dropped."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

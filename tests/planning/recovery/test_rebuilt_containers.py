@@ -1,7 +1,5 @@
 """Containers that carry --force-new-cluster, or that an earlier run left behind, when a member is started or joins."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

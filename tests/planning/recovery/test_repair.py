@@ -1,7 +1,5 @@
 """The steps that repair one host of an available cluster, for every state of that host."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A recovery that is replanned after any effect reaches the same result with the same survivor."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

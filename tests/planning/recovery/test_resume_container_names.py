@@ -1,7 +1,5 @@
 """After an interruption at any point, every container ends up with its own name, regardless of the inventory."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

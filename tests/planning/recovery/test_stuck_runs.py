@@ -1,7 +1,5 @@
 """States in which running the same command again could make no progress, and how each is resolved."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

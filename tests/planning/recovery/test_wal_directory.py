@@ -1,7 +1,5 @@
 """What is planned for members whose WAL has a directory of its own, and what is refused or left out by name."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A restore's steps for one host in every interrupted state, the members that it creates, and its notes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cache
 from typing import Any

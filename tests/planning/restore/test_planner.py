@@ -1,7 +1,5 @@
 """The plan of a snapshot restore: its order, its refusals, and that it includes only the missing steps."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import UTC, datetime

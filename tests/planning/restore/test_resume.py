@@ -1,7 +1,5 @@
 """A restore that is interrupted after any effect can be finished by the same command, or undone."""
 
-from __future__ import annotations
-
 import copy
 from dataclasses import replace
 

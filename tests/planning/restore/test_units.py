@@ -1,7 +1,5 @@
 """During a restore, systemd units are held before etcd is stopped, and released at the end or by undo."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

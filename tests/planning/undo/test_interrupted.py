@@ -1,7 +1,5 @@
 """After an undo that was interrupted or missed a node, `recover` or `undo` finishes with the backups intact."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

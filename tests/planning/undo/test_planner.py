@@ -1,7 +1,5 @@
 """Undo restores the state before a run, wherever the run or the undo itself was interrupted."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What `undo` and `clean` refuse, restore and leave alone, in cases that differ only slightly."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The writes that an undo loses or recovers, the members that it starts, and the backups that clean must keep."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,9 +1,7 @@
 """The containers and systemd units that an undo stops, restores and starts on a host."""
 
-from __future__ import annotations
-
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -23,8 +21,6 @@ from tests.planning.builders import (
     STOPPED_ETCD,
     recorded_run,
 )
-
-S = TypeVar("S", bound=s.Step)
 
 ANEW = container(id="anew")
 OTHER = replace(STOPPED_ETCD, id="other", name="other")
@@ -55,7 +51,7 @@ def undo(*nodes: NodeFacts) -> UndoPlan:
     return make_undo_plan(survey(*nodes), RUN)
 
 
-def steps(plan: UndoPlan, kind: type[S]) -> list[S]:
+def steps[S: s.Step](plan: UndoPlan, kind: type[S]) -> list[S]:
     return [step for part in plan.stages for step in part.steps if isinstance(step, kind)]
 
 

@@ -1,7 +1,5 @@
 """The warnings before an undo is confirmed list every loss and nothing that does not apply."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ The figures assume an ordinary disk and 1 Gbit/s between the hosts. They only ra
 depend on disks and processors that nothing has measured.
 """
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, dataclass
 
 from fleetrecover.commands.bump import WITH_VALUES

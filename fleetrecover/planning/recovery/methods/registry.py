@@ -4,8 +4,6 @@ To add one, write a module with the three functions of `RecoveryMethod` and add 
 accepts its name. Change `selection` only if it should also be chosen automatically.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Protocol
 

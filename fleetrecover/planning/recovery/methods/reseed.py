@@ -12,8 +12,6 @@ The survivor's data shows where an interrupted run has to resume:
 Every instance stays fenced until all have adopted their data, so nothing starts by itself after a power cut.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The order of steps that makes a reseed safe."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.cluster.members import quorum

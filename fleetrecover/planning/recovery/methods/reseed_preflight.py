@@ -15,8 +15,6 @@ leader. A host that has lost its definition gets one derived from the survivor's
 Anything not known to be safe is refused with a reason code. A reset remains possible.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass

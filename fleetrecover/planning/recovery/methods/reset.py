@@ -8,8 +8,6 @@ Invariants:
 - every node is either fenced or declared dead.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Decide whether a host's new data comes straight from another host or through the workstation."""
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from fleetrecover.commands.peer_copy import PeerRoute

@@ -1,7 +1,5 @@
 """Plan a recovery from a damaged survivor: its pair is assembled on its host, and the reseed reads that copy."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from fleetrecover.cluster.options import AUTO

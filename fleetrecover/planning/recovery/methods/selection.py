@@ -1,7 +1,5 @@
 """Choose the recovery method: that of a run in progress, the one requested, or the best that is safe."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The conditions that refuse a reseed, each with its code, and the steps that each host gets otherwise."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ The fakes assert at every effect that no member starts before all data is instal
 installed before all of it is staged.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A reseed can be undone after any step, and an interrupted undo can be finished or recovered from."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions

@@ -1,7 +1,5 @@
 """Which way bulk data travels, and how that and the bastion's link decide the method."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

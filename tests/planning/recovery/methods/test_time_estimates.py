@@ -1,7 +1,5 @@
 """The estimated duration of each method by data size, and the size at which a reset is preferred."""
 
-from __future__ import annotations
-
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
