@@ -188,7 +188,7 @@ def test_the_test_extra_has_every_library_that_a_test_file_imports():
 # --- a pure core ---
 
 PURE_LIBRARIES = """
-    __future__ array base64 binascii bisect collections contextlib contextvars copy crc32c cryptography csv dataclasses
+    array base64 binascii bisect collections contextlib contextvars copy crc32c cryptography csv dataclasses
     datetime decimal difflib enum functools hashlib heapq ipaddress itertools json math operator pathlib re shlex struct
     tomllib traceback types typing unicodedata urllib.parse yaml zlib
     io.BytesIO io.StringIO mmap.mmap mmap.MAP_PRIVATE sqlite3.Connection sys.byteorder sys.intern sys.exc_info

@@ -6,6 +6,7 @@ import os
 import sys
 
 from fleetrecover.language import detect_language
+lazy from fleetrecover.cli.root import main as program
 
 GARBAGE = 500_000
 """The garbage collector's first threshold. Most objects come from imports and never die, so scanning them wastes time."""
@@ -46,6 +47,4 @@ def print_startup_line(words: list[str]) -> bool:
 def main() -> None:
     greeted = print_startup_line(sys.argv[1:])
     tune_garbage_collector()
-    from fleetrecover.cli.root import main as program
-
     program(greeted=greeted)

@@ -4,7 +4,6 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING
 
 from fleetrecover.cli.context import print_json, print_message, settings
 from fleetrecover.errors import InputError, UsageError
@@ -12,20 +11,20 @@ from fleetrecover.flows import offline
 from fleetrecover.flows.session import generate_run_id
 from fleetrecover.language import _
 from fleetrecover.util.clock import utc_now_iso
-
-if TYPE_CHECKING:
-    from fleetrecover.cluster.options import RecoverOptions
-    from fleetrecover.diagnosis.result import Diagnosis
-    from fleetrecover.facts import Survey
-    from fleetrecover.model import Fleet, Transport
-    from fleetrecover.planning.plan import Plan
+lazy from fleetrecover.cluster.options import RecoverOptions
+lazy from fleetrecover.diagnosis.result import Diagnosis
+lazy from fleetrecover.endings.next import decide_next_steps, describe_next
+lazy from fleetrecover.facts import Survey
+lazy from fleetrecover.model import Fleet, Transport
+lazy from fleetrecover.planning.plan import Plan
+lazy from fleetrecover.records.documents import diagnosis_document
+lazy from fleetrecover.report.diagnosis import print_diagnosis
+lazy from fleetrecover.report.tables import print_wrapped
+lazy from fleetrecover.util.files import write_private
 
 
 def take_and_save_survey(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> Survey:
     """Take a survey and write it to a file with mode 0600. Return the survey as it was saved."""
-    from fleetrecover.report.tables import print_wrapped
-    from fleetrecover.util.files import write_private
-
     found = offline.collect_survey_to_save(fleet, transport)
     called: Mapping[str, str] = {}
     if redact:
@@ -46,10 +45,6 @@ def take_and_save_survey(fleet: Fleet, transport: Transport, target: Path, *, re
 
 def print_saved_survey_diagnosis(origin: Path, options: RecoverOptions) -> int:
     """Print the diagnosis of a saved survey, and return the exit code."""
-    from fleetrecover.endings.next import decide_next_steps, describe_next
-    from fleetrecover.records.documents import diagnosis_document
-    from fleetrecover.report.diagnosis import print_diagnosis
-
     _refuse_salvage_options(options)
     found, conclusion = offline.conclude_saved_survey(_read_survey_argument(origin), options)
     if settings.json:

@@ -2,16 +2,15 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
-
-if TYPE_CHECKING:
-    from fleetrecover.cluster.options import RecoverOptions
-
+lazy from fleetrecover.cluster.options import AUTO, RecoverOptions
+lazy from fleetrecover.facts import RESET
+lazy from fleetrecover.planning.recovery.methods.registry import METHODS
 
 Dead = Annotated[
     list[str] | None,
@@ -127,8 +126,6 @@ PatroniPrimary = Annotated[
 
 
 def _require_known_method(method: str) -> None:
-    from fleetrecover.planning.recovery.methods.registry import METHODS
-
     if method not in METHODS:
         raise UsageError(
             _("--method {method}: unknown method", method=method),
@@ -154,8 +151,6 @@ Image = Annotated[
 
 
 def _refuse_writable_first_reset(method: str, work_dir: str | None) -> None:
-    from fleetrecover.facts import RESET
-
     if method == RESET or work_dir is not None:
         other = "--work-dir" if work_dir is not None else f"--method {method}"
         raise UsageError(_("--writable-first applies to a reseed, but {other} selects a reset", other=other))
@@ -176,8 +171,6 @@ def build_recover_options(
     bump_revision: int | None = None,
 ) -> RecoverOptions:
     """Validate the options and return them as RecoverOptions. Raises UsageError."""
-    from fleetrecover.cluster.options import AUTO, RecoverOptions
-
     if method != AUTO:  # the planners are slow to import, and `recover` otherwise loads them while the hosts respond
         _require_known_method(method)
     if work_dir is not None and not work_dir.startswith("/"):

@@ -4,13 +4,10 @@ import re
 import select
 import sys
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from fleetrecover.language import _, translate
 from fleetrecover.util.text import escape_control_chars
-
-if TYPE_CHECKING:
-    from fleetrecover.model import Host
+lazy from fleetrecover.model import Host
 
 _TRIES = 3
 _CANCELS = ("", "n", "no")

@@ -23,6 +23,11 @@ from fleetrecover.cli.usage import format_usage_error, usage_hint
 from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
 from fleetrecover.language import LANGUAGES, _, current_translator, detect_language, format_text, set_language
 from fleetrecover.util.signals import Terminated, guard_output, install_signal_handlers
+lazy from fleetrecover.cli.help import install_help_formatter
+lazy from fleetrecover.records.documents import error_document
+lazy from fleetrecover.report.ending import print_ending
+lazy from fleetrecover.report.refusal import end_with_error
+lazy from fleetrecover.report.trace import trace_ssh_client
 
 app = typer.Typer(
     name="fleetrecover",
@@ -108,8 +113,6 @@ def options(
     settings.lines.write("begin", command=settings.command, tool=f"fleetrecover {__version__}")
     settings.trace_file = trace
     if trace is not None and settings.command != "support":  # which reads the file
-        from fleetrecover.report.trace import trace_ssh_client
-
         settings.trace.add_file(trace, option="--trace", private=True)
         settings.trace.write("begin", command=settings.command, tool=f"fleetrecover {__version__}")
         trace_ssh_client(settings.trace)
@@ -189,8 +192,6 @@ def run_command_line(argv: Sequence[str]) -> int:
     words = hoist_global_options(argv)
     set_language(detect_language(words, os.environ))
     if current_translator() is not None:
-        from fleetrecover.cli.help import install_help_formatter
-
         install_help_formatter()
     settings.invoke = _invoke_typer_app
     settings.typed_words = argv
@@ -252,15 +253,10 @@ def find_command_name(words: Sequence[str]) -> str:
 
 def report_error(error: FleetRecoverError) -> int:
     """Print an error to stderr, and with `--json` also to stdout. Return its exit code."""
-    from fleetrecover.report.ending import print_ending
-    from fleetrecover.report.refusal import end_with_error
-
     settings.lines.write("error", message=error.message, hint=error.hint, exit_code=error.code)
     # The findings' advice would lead away from `fab`.
     ending = end_with_error(error, verbose=settings.verbose, with_findings=settings.fab_options is None)
     if settings.json:
-        from fleetrecover.records.documents import error_document
-
         print_json(error_document(error), ending.advice)
     print_ending(settings.err, ending)
     return error.code

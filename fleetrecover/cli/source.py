@@ -5,7 +5,7 @@ import re
 import shlex
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -13,10 +13,10 @@ from fleetrecover.cli.context import settings
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.util.files import is_file
-
-if TYPE_CHECKING:
-    from fleetrecover.inventory.draft import Draft
-    from fleetrecover.model import Host
+lazy from fleetrecover.inventory.ansible.convert import GROUP
+lazy from fleetrecover.inventory.detect import draft_from_path, validate_draft_values
+lazy from fleetrecover.inventory.draft import Draft
+lazy from fleetrecover.model import Host
 
 _SCHEME = "ssh://"
 GIVEN = "node"
@@ -95,8 +95,6 @@ class ClusterSource:
 
     def parse_host(self) -> Host:
         """Parse `[user@]host[:port]`. Raises InputError."""
-        from fleetrecover.model import Host
-
         origin = self.bare_origin
         found = TARGET.fullmatch(origin)
         if found is None:
@@ -121,9 +119,6 @@ class ClusterSource:
 
     def read_inventory_draft(self) -> Draft:
         """Draft an inventory from the file, without connecting to any host. Raises InputError."""
-        from fleetrecover.inventory.ansible.convert import GROUP
-        from fleetrecover.inventory.detect import draft_from_path, validate_draft_values
-
         draft = draft_from_path(Path(self.origin), self.cluster, group=self.group or GROUP)
         rows, ssh = draft.rows, dict(draft.ssh)
         if self.gateway:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from typing import Any
+lazy from difflib import get_close_matches
 
 from fleetrecover.language import _
 
@@ -56,8 +57,6 @@ def usage_hint(error: Any) -> str:
 
 def describe_unknown_command(name: str, commands: list[str]) -> str:
     """Return the message for a command that does not exist, with the commands that were probably meant."""
-    from difflib import get_close_matches
-
     message = _("No such command {name!r}.", name=name)
     usual = [command for command in _USUAL_COMMANDS.get(name, ()) if command.split()[0] in commands]
     if similar := usual or get_close_matches(name, commands):

@@ -1,5 +1,6 @@
 """What is said and would be done in every scene is what is kept. On purpose: `python -m tests.golden --write`, and read it."""
 
+import annotationlib
 import difflib
 import importlib
 import inspect
@@ -113,7 +114,7 @@ def test_every_function_that_makes_a_command_is_in_the_golden_texts() -> None:
 
 def _makes(function: object) -> bool:
     """Whether it makes a command that is sent."""
-    made = str(inspect.signature(function).return_annotation)  # type: ignore[arg-type]
+    made = str(inspect.signature(function, annotation_format=annotationlib.Format.STRING).return_annotation)
     return made == "Command" or made.startswith(("Action", "Probe"))
 
 

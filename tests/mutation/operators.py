@@ -110,7 +110,7 @@ def mutated_code(mutant: Mutant, source: str) -> CodeType:
     if "super()" in mutant.before and "super()" not in mutant.after:
         function.body.append(ast.Expr(ast.Name("super", ast.Load())))  # the function keeps the cell of its class
     # the rest of the module is of no use, and takes longer than all else
-    tree.body = [each for each in tree.body if _has(each, function.lineno) or _is_of_the_future(each)]
+    tree.body = [each for each in tree.body if _has(each, function.lineno)]
     code = compile(ast.fix_missing_locations(tree), str(mutant.path.resolve()), "exec")
     return _find(code, mutant.qualname, mutant.first_line)
 
@@ -134,10 +134,6 @@ def _mutate(tree: ast.Module, mutant: Mutant) -> Function:
 
 def _has(statement: ast.stmt, line: int) -> bool:
     return statement.lineno <= line <= (statement.end_lineno or statement.lineno)
-
-
-def _is_of_the_future(statement: ast.stmt) -> bool:
-    return isinstance(statement, ast.ImportFrom) and statement.module == "__future__"
 
 
 def watched_code(path: Path, source: str, call: str) -> dict[int, CodeType]:

@@ -319,7 +319,7 @@ def a_jump_host_that_has_one(p: Place) -> tuple[str, bool]:
 CASES = [
     each
     for name, each in list(globals().items())
-    if callable(each) and getattr(each, "__annotations__", {}).get("p") == "Place" and not name.startswith("test")
+    if callable(each) and getattr(each, "__annotations__", {}).get("p") is Place and not name.startswith("test")
 ]
 
 

@@ -1,5 +1,6 @@
 """Printed commands for other programs are typed by a lab test, and those that change something are built in one module."""
 
+import annotationlib
 import ast
 import inspect
 import re
@@ -111,7 +112,8 @@ COMMANDS = [
 @pytest.mark.parametrize("command", COMMANDS)
 def test_no_printed_line_has_nested_quotes(command):
     """The lab's tests check the lines that they type, too."""
-    parameters = [each for each in inspect.signature(command).parameters.values() if each.kind != each.VAR_POSITIONAL]
+    signature = inspect.signature(command, annotation_format=annotationlib.Format.STRING)
+    parameters = [each for each in signature.parameters.values() if each.kind != each.VAR_POSITIONAL]
     text = command(**{each.name: SAMPLES[each.annotation] for each in parameters})
     assert NESTED_QUOTE not in str(OnHost(Fleet("prod", ()), Host("etcd1", "10.0.0.1", user="ops"), text))
 

@@ -288,4 +288,4 @@ def test_the_route_in_the_design_names_functions_that_exist() -> None:
     assert len(rows) > 10
     for files, functions in rows:
         source = "".join((ROOT / "fleetrecover" / file).read_text() for file in files)
-        assert [name for name in functions if f"def {name}(" not in source] == []
+        assert [name for name in functions if not re.search(rf"def {name}[(\[]", source)] == []

@@ -140,8 +140,10 @@ def test_containers_are_listed_without_a_filter_that_podman_rejects(shell, tmp_p
     tools = program(
         tmp_path / "bin", "docker", f'echo "$*" >>{tmp_path}/calls; case "$*" in {rejected}) exit 125 ;; esac'
     )
-    program(tmp_path / "bin", "grep", f"echo /proc/0/cgroup:0::/libpod-{'a' * 64}.scope")  # a container is running
-    done = run(shell, find_data_users(refuse_containers_on_data("docker", str(tmp_path / "data"), "")).command, tools)
+    # A container is running. This is a function, because BusyBox prefers its own grep to one in PATH.
+    grep = f"grep() {{ echo /proc/0/cgroup:0::/libpod-{'a' * 64}.scope; }}\n"
+    guard = find_data_users(refuse_containers_on_data("docker", str(tmp_path / "data"), "")).command
+    done = run(shell, replace(guard, script=grep + guard.script), tools)
     assert done.returncode == exit_code, done.stderr
     assert (tmp_path / "calls").read_text().splitlines()[:2] == [
         "ps -q --no-trunc --filter status=restarting",

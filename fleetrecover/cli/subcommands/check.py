@@ -9,6 +9,10 @@ import typer
 from fleetrecover.cli.context import open_fleet, open_fleet_transport, print_json, print_message, settings
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
+lazy from fleetrecover.flows.check import check_cluster, check_clusters_in_directory, worst_exit_code
+lazy from fleetrecover.report.checks import check_document, clusters_document, print_check_report, print_cluster_table
+lazy from fleetrecover.report.metrics import Metrics
+lazy from fleetrecover.util.files import write_private
 
 app = typer.Typer()
 READABLE = 0o644
@@ -47,10 +51,6 @@ def check(without: WithoutHost = None, every: AllIn = None, prometheus: Textfile
 
 
 def _check_one_cluster(without: str | None, prometheus: Path | None) -> int:
-    from fleetrecover.flows.check import check_cluster
-    from fleetrecover.report.checks import check_document, print_check_report
-    from fleetrecover.report.metrics import Metrics
-
     metrics = Metrics()
     with open_fleet() as (fleet, transport):
         report = check_cluster(fleet, transport, without)
@@ -64,10 +64,6 @@ def _check_one_cluster(without: str | None, prometheus: Path | None) -> int:
 
 
 def _check_all_clusters(directory: Path, prometheus: Path | None) -> int:
-    from fleetrecover.flows.check import check_clusters_in_directory, worst_exit_code
-    from fleetrecover.report.checks import clusters_document, print_cluster_table
-    from fleetrecover.report.metrics import Metrics
-
     metrics = Metrics()
     settings.inventory = None  # advice about one of these clusters must not name another inventory
     credentials = settings.credentials  # shared, so that a wrong password is not tried on every cluster
@@ -86,8 +82,6 @@ def _check_all_clusters(directory: Path, prometheus: Path | None) -> int:
 
 
 def _write_metrics_file(text: str, path: Path | None) -> None:
-    from fleetrecover.util.files import write_private
-
     if path is not None:
         write_private(path, text, READABLE)
         print_message(_("written to {path}", path=path))

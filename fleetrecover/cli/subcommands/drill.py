@@ -2,7 +2,7 @@
 
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -10,9 +10,15 @@ from fleetrecover.cli.context import build_recover_environment, open_fleet, prin
 from fleetrecover.cli.params import Binaries, Interactive, KubernetesVersion, Method, Seed, build_recover_options
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _, code_to_message, format_text
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.drill import DrillResult
+lazy from fleetrecover.cli.offline import plan_from_survey_file, print_saved_survey_diagnosis
+lazy from fleetrecover.flows.recovery.flow import recover
+lazy from fleetrecover.lab import drill as rehearsal
+lazy from fleetrecover.lab.drill import DrillResult
+lazy from fleetrecover.lab.packages import choose_etcd_version
+lazy from fleetrecover.lab.practice import run_practice_drill
+lazy from fleetrecover.records.results import RecoveryReport
+lazy from fleetrecover.report.console import print_name_value_pairs, print_stages
+lazy from fleetrecover.survey import verify as verification
 
 app = typer.Typer()
 
@@ -39,11 +45,6 @@ def drill(
     kubernetes_version: KubernetesVersion = "",
 ) -> None:
     """Build a real cluster on this machine, break it, recover it and verify the result."""
-    from fleetrecover.flows.recovery.flow import recover
-    from fleetrecover.lab import drill as rehearsal
-    from fleetrecover.lab.packages import choose_etcd_version
-    from fleetrecover.records.results import RecoveryReport
-
     _refuse_conflicting_options(seed, kubernetes_version, interactive=interactive)
     try:
         rehearsal.require_root()
@@ -87,9 +88,6 @@ def _refuse_conflicting_options(seed: int | None, kubernetes_version: str, *, in
 
 def _print_recorded_outage(saved: Path, method: str) -> None:
     """Print the diagnosis of a recorded outage, and the stages of its recovery."""
-    from fleetrecover.cli.offline import plan_from_survey_file, print_saved_survey_diagnosis
-    from fleetrecover.report.console import print_stages
-
     options = build_recover_options(None, None, None, method)
     print_message(_("No lab can be built here, so this is a recorded outage."))
     print_saved_survey_diagnosis(saved, options)
@@ -106,8 +104,6 @@ def _print_recorded_outage(saved: Path, method: str) -> None:
 
 
 def _print_drill_result(proof: DrillResult) -> None:
-    from fleetrecover.report.console import print_name_value_pairs
-
     if settings.json:
         print_json(proof.document)
     else:
@@ -116,16 +112,13 @@ def _print_drill_result(proof: DrillResult) -> None:
 
 def run_drill_and_print_score(seed: int | None, *, nodes: int, version: str, name: str, retain_lab: bool) -> None:
     """Run the drill in which the operator does the recovery, and print the score."""
-    from fleetrecover.lab.practice import run_practice_drill
-    from fleetrecover.report.console import print_name_value_pairs
-    from fleetrecover.survey.verify import verify_cluster
 
     def list_failed_checks(inventory: Path) -> list[str]:
         settings.inventory = inventory
         with open_fleet() as (fleet, transport):
             return [
                 format_text("{}: {}", code_to_message(check.name), check.detail)
-                for check in verify_cluster(fleet, transport)[1].checks
+                for check in verification.verify_cluster(fleet, transport)[1].checks
                 if not check.ok
             ]
 

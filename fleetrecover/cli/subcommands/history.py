@@ -2,7 +2,7 @@
 
 import os
 import re
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -18,12 +18,30 @@ from fleetrecover.cli.params import At, Yes
 from fleetrecover.errors import Degraded, UsageError
 from fleetrecover.language import _
 from fleetrecover.next_steps import NO_ADVICE, as_advice
-
-if TYPE_CHECKING:
-    from fleetrecover.flows.history import OpenHistory
-    from fleetrecover.flows.undelete.flow import UndeleteReport
-    from fleetrecover.history.undelete.planner import Wanted
-    from fleetrecover.kubernetes.objects import ObjectName
+lazy from fleetrecover.flows.history import OpenHistory, open_history_reader
+lazy from fleetrecover.flows.undelete import flow
+lazy from fleetrecover.flows.undelete.advice import add_snapshot_advice_on_error, earlier_snapshot_advice
+lazy from fleetrecover.flows.undelete.flow import UndeleteReport
+lazy from fleetrecover.flows.undelete.selection import UndeleteOptions
+lazy from fleetrecover.history.deletions import Scope, list_deletions_in_scope
+lazy from fleetrecover.history.object_lookup import find_object_key, list_object_versions
+lazy from fleetrecover.history.overwrites import find_overwrites
+lazy from fleetrecover.history.terminating import list_terminating_objects
+lazy from fleetrecover.history.undelete.history_listing import build_deletion_listing
+lazy from fleetrecover.history.undelete.planner import Wanted
+lazy from fleetrecover.kubernetes.objects import ObjectName, namespace_of
+lazy from fleetrecover.report.history import (
+    history_advice,
+    history_document,
+    print_history,
+    print_undelete_plan,
+    print_undelete_result,
+    print_versions,
+    replace_advice,
+    undelete_document,
+    versions_document,
+)
+lazy from fleetrecover.survey import collect
 
 app = typer.Typer()
 
@@ -59,18 +77,12 @@ def history(
 
     With --object, list that object's versions instead, without their values.
     """
-    from fleetrecover.flows.history import open_history_reader
-    from fleetrecover.flows.undelete.advice import add_snapshot_advice_on_error, earlier_snapshot_advice
-    from fleetrecover.flows.undelete.selection import UndeleteOptions
-    from fleetrecover.history.undelete.planner import Wanted
-    from fleetrecover.survey.collect import take_survey
-
     start = parse_moment_option(since, "--since")
     if named and prefix is not None:
         raise UsageError(_("give one of --namespace, --object and --prefix"))
     names = _parse_object_names(_distinct_option_values(named), _distinct_option_values(namespace))
     with open_fleet() as (fleet, transport):
-        events, survey = settings.build_progress_reporter(fleet), take_survey(fleet, transport, logs=False)
+        events, survey = settings.build_progress_reporter(fleet), collect.take_survey(fleet, transport, logs=False)
         with open_history_reader(survey, transport, events, _report_transfer_progress) as reader:
             opened = reader.open_longest_history()
             first = opened.first_revision_since(start) if start is not None else 0
@@ -94,13 +106,6 @@ def history(
 def _find_and_print_deletions(
     cluster: str, open_history: OpenHistory, namespaces: list[str], prefix: bytes, since: int | None
 ) -> None:
-    from fleetrecover.history.deletions import Scope, list_deletions_in_scope
-    from fleetrecover.history.overwrites import find_overwrites
-    from fleetrecover.history.terminating import list_terminating_objects
-    from fleetrecover.history.undelete.history_listing import build_deletion_listing
-    from fleetrecover.kubernetes.objects import namespace_of
-    from fleetrecover.report.history import history_advice, history_document, print_history
-
     scope = Scope(tuple(filter(None, namespaces)), prefix, since or 0)
     overwrites = None if since is None else find_overwrites(open_history.keys, scope)
     found = list_deletions_in_scope(open_history.keys, open_history.clock, scope)
@@ -128,9 +133,6 @@ def _find_and_print_deletions(
 
 
 def _print_object_versions(cluster: str, open_history: OpenHistory, names: list[ObjectName], first: int) -> None:
-    from fleetrecover.history.object_lookup import find_object_key, list_object_versions
-    from fleetrecover.report.history import print_versions, versions_document
-
     versions = {}
     for name in names:
         key = find_object_key(open_history.keys, name)
@@ -183,15 +185,6 @@ def undelete(
 
     The default moment is just before the last deletion began. The controller managers pause if needed. Run it again to resume.
     """
-    from fleetrecover.flows.undelete import flow
-    from fleetrecover.flows.undelete.selection import UndeleteOptions
-    from fleetrecover.report.history import (
-        print_undelete_plan,
-        print_undelete_result,
-        replace_advice,
-        undelete_document,
-    )
-
     dated = at is not None or snapshot is not None
     rows = _distinct_option_values(deletion)
     wanted, *more = _parse_undelete_selectors(
@@ -250,8 +243,6 @@ def _distinct_option_values[T: (str, int)](option_value: list[T] | T | None) -> 
 
 def _parse_object_names(object_options: list[str], namespaces: list[str], option: str = "--object") -> list[ObjectName]:
     """Parse each --object. As in kubectl, --namespace then says where it is. Raises UsageError."""
-    from fleetrecover.kubernetes.objects import ObjectName
-
     names = []
     for text in object_options:
         parts = text.split("/")
@@ -283,9 +274,6 @@ def _parse_undelete_selectors(
     is_from_backup: bool,
 ) -> list[Wanted]:
     """Validate the options that say what to bring back. Raises UsageError."""
-    from fleetrecover.history.undelete.planner import Wanted
-    from fleetrecover.kubernetes.objects import ObjectName
-
     hint = _("`fleetrecover history` lists the deletions")
     if has_deletion and has_moment:
         raise UsageError(_("--deletion has its own moment, so it takes neither --at nor --from"), hint=hint)

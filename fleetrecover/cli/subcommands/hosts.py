@@ -3,6 +3,8 @@
 import typer
 
 from fleetrecover.cli.context import print_json, settings
+lazy from fleetrecover.flows.hosts import format_ssh_settings, resolve_ssh_targets, ssh_settings_document
+lazy from fleetrecover.inventory import loader
 
 app = typer.Typer()
 
@@ -10,10 +12,7 @@ app = typer.Typer()
 @app.command()
 def hosts() -> None:
     """Show the SSH settings of each host, as `ssh -G` resolves them, without connecting."""
-    from fleetrecover.flows.hosts import format_ssh_settings, resolve_ssh_targets, ssh_settings_document
-    from fleetrecover.inventory.loader import load_fleet
-
-    fleet = load_fleet(settings.inventory)
+    fleet = loader.load_fleet(settings.inventory)
     reached = resolve_ssh_targets(fleet)
     if settings.json:
         print_json(ssh_settings_document(fleet, reached))

@@ -2,7 +2,7 @@
 
 import shlex
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -26,10 +26,10 @@ from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.next_steps import Advice, as_advice
-
-if TYPE_CHECKING:
-    from fleetrecover.inventory.draft import Draft
-
+lazy from fleetrecover.inventory.draft import Draft, hoist_shared_settings, render_inventory_toml
+lazy from fleetrecover.remote.handover import share_connections
+lazy from fleetrecover.report.ending import print_next_steps
+lazy from fleetrecover.util.files import write_private
 
 app = typer.Typer()
 
@@ -60,11 +60,6 @@ def init(
     instance: Instance = None,
 ) -> None:
     """Write an inventory from one node, or from the file of the tool that installed the cluster. Changes no node."""
-    from fleetrecover.inventory.draft import hoist_shared_settings, render_inventory_toml
-    from fleetrecover.remote.handover import share_connections
-    from fleetrecover.report.ending import print_next_steps
-    from fleetrecover.util.files import write_private
-
     to_stdout = str(output) == "-"
     if not to_stdout and output.exists():
         raise InputError(

@@ -6,7 +6,7 @@ import shlex
 import sys
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 from rich.cells import cell_len, set_cell_size
@@ -19,9 +19,8 @@ from fleetrecover.lab.breaks import BREAKAGES, FAULTS
 from fleetrecover.lab.layout import MAX_NODES
 from fleetrecover.lab.packages import DEFAULT_VERSION, choose_etcd_version
 from fleetrecover.language import _, join_text, translate
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.fleet import LabStatus
+lazy from fleetrecover.lab.control_plane import kubeconfig_path
+lazy from fleetrecover.lab.fleet import LabStatus
 
 app = typer.Typer(
     help=_("A practice cluster on this machine: real sshd and etcd on every host, run by dockerd or systemd."),
@@ -65,8 +64,6 @@ def up(
     kubernetes_version: KubernetesVersion = "",
 ) -> None:
     """Build hosts and a healthy cluster; print the path of its hosts.toml."""
-    from fleetrecover.lab.control_plane import kubeconfig_path
-
     version = choose_etcd_version(etcd, etcd_binaries)
     lab = rehearsal.Lab.up(
         name,

@@ -7,6 +7,7 @@ import typer
 
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
+lazy from fleetrecover.cli import manpage
 
 app = typer.Typer()
 
@@ -16,8 +17,6 @@ def completion(
     ctx: typer.Context, shell: Annotated[str, typer.Argument(metavar="SHELL", help=_("bash, zsh or fish."))]
 ) -> None:
     """Print a shell completion script."""
-    from fleetrecover.cli import manpage
-
     if shell not in manpage.SHELLS:
         raise UsageError(
             _("{shell}: unsupported shell", shell=shell), hint=_("one of {shells}", shells=", ".join(manpage.SHELLS))
@@ -28,6 +27,4 @@ def completion(
 @app.command("manual")
 def manual_(ctx: typer.Context) -> None:
     """Print the manual page: `fleetrecover manual | man -l -`."""
-    from fleetrecover.cli import manpage
-
     sys.stdout.write(manpage.render_man_page(ctx.find_root().command))

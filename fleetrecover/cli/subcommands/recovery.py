@@ -7,7 +7,7 @@ from contextlib import contextmanager, nullcontext
 from dataclasses import asdict, replace
 from itertools import takewhile
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -44,17 +44,57 @@ from fleetrecover.cli.source_inventory import WrittenInventory, open_fleet_with_
 from fleetrecover.errors import Degraded, Undetermined, UsageError
 from fleetrecover.language import _, code_to_message, join_text, pluralize
 from fleetrecover.next_steps import Advice, as_advice
-
-if TYPE_CHECKING:
-    from fleetrecover.cluster.options import RecoverOptions
-    from fleetrecover.diagnosis.result import Diagnosis
-    from fleetrecover.facts import Survey
-    from fleetrecover.flows.recovery.observe import RecoverEnvironment
-    from fleetrecover.flows.recovery.trial import Trial
-    from fleetrecover.model import Transport
-    from fleetrecover.planning.plan import Plan
-    from fleetrecover.records.results import RecoveryReport, StepResult
-    from fleetrecover.records.saved_plan import SavedPlan
+lazy from fleetrecover.cli.next_command import recover_interactively
+lazy from fleetrecover.cli.offline import plan_from_survey_file, print_saved_survey_diagnosis, take_and_save_survey
+lazy from fleetrecover.cluster.options import RecoverOptions, Remedy
+lazy from fleetrecover.diagnosis.diagnose import diagnose as diagnose_survey
+lazy from fleetrecover.diagnosis.result import Diagnosis
+lazy from fleetrecover.diagnosis.rules.members import needs_etcd_user
+lazy from fleetrecover.diagnosis.suggestions import suggested_commands
+lazy from fleetrecover.endings.conclusion import drop_recover_promises
+lazy from fleetrecover.endings.next import decide_next_steps, describe_next
+lazy from fleetrecover.endings.triage import Ending
+lazy from fleetrecover.facts import Survey
+lazy from fleetrecover.flows.leased_keys import collect_survivor_leased_keys
+lazy from fleetrecover.flows.losses import compute_survivor_choice_losses
+lazy from fleetrecover.flows.lost_writes import collect_lost_keys_for_diagnosis
+lazy from fleetrecover.flows.recovery import flow, observe, single_step
+lazy from fleetrecover.flows.recovery.observe import RecoverEnvironment, check_and_conclude, survey_for_recovery
+lazy from fleetrecover.flows.recovery.single_step import (
+    describe_next_command,
+    does_task_complete_plan,
+    find_ready_task_steps,
+    finish_run,
+    list_step_nodes,
+    rewrite_advice_for_fab,
+)
+lazy from fleetrecover.flows.recovery.trial import Trial, trial_boot_candidates
+lazy from fleetrecover.model import Transport
+lazy from fleetrecover.planning.plan import Plan
+lazy from fleetrecover.records.documents import (
+    diagnosis_document,
+    losses_field,
+    plan_document,
+    report_document,
+    step_result_document,
+    survey_document,
+    verification_document,
+)
+lazy from fleetrecover.records.results import RecoveryReport, StepResult
+lazy from fleetrecover.records.saved_plan import SavedPlan, format_plan_file, read_plan
+lazy from fleetrecover.report import console as report_console
+lazy from fleetrecover.report.confirmation import print_summary
+lazy from fleetrecover.report.console import print_nothing_to_do, print_recovery_report, print_stages, print_survey
+lazy from fleetrecover.report.diagnosis import print_diagnosis, print_verified_cluster
+lazy from fleetrecover.report.ending import print_ending, print_next_steps
+lazy from fleetrecover.report.plan import print_plan_outline
+lazy from fleetrecover.report.tables import print_wrapped
+lazy from fleetrecover.report.terminal import print_with_pager
+lazy from fleetrecover.snapshots.advice import check_snapshots_for_diagnosis
+lazy from fleetrecover.steps import AddMember, Stage
+lazy from fleetrecover.survey import collect
+lazy from fleetrecover.survey.cache import ReadCache
+lazy from fleetrecover.util.files import write_private
 
 app = typer.Typer()
 
@@ -74,18 +114,12 @@ def survey(
     ] = False,
 ) -> None:
     """Show the state of every node (read only)."""
-    from fleetrecover.records.documents import survey_document
-    from fleetrecover.report.console import print_survey
-    from fleetrecover.survey.collect import take_survey
-
     if redact and save is None:
         raise UsageError(_("--redact goes with --save FILE"), hint="fleetrecover survey --save FILE --redact")
     with open_fleet() as (fleet, transport):
         if save is None:
-            found = take_survey(fleet, transport)
+            found = collect.take_survey(fleet, transport)
         else:
-            from fleetrecover.cli.offline import take_and_save_survey
-
             found = take_and_save_survey(fleet, transport, save, redact=redact)
     if settings.json:
         print_json(survey_document(found))
@@ -109,8 +143,6 @@ def diagnose(
 ) -> None:
     """Show the verdict, the survivor and the possible data loss (read only). Exit code 0, 10, 11 or 12."""
     if origin is not None:
-        from fleetrecover.cli.offline import print_saved_survey_diagnosis
-
         if trial:
             raise UsageError(
                 _("--trial boots copies on the nodes, but --from connects to no node"), hint=_("leave one of them out")
@@ -120,14 +152,6 @@ def diagnose(
                 origin, build_recover_options(dead, survivor, base=base, accept_damage=accept_damage)
             )
         )
-    from fleetrecover.endings.next import decide_next_steps, describe_next
-    from fleetrecover.flows.lost_writes import collect_lost_keys_for_diagnosis
-    from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
-    from fleetrecover.records.documents import diagnosis_document
-    from fleetrecover.report.diagnosis import print_diagnosis
-    from fleetrecover.snapshots.advice import check_snapshots_for_diagnosis
-    from fleetrecover.survey.cache import ReadCache
-
     with open_fleet() as (fleet, transport):
         cache = ReadCache()
         found, options = survey_for_recovery(
@@ -155,10 +179,6 @@ def diagnose(
 
 def _advise_fab_tasks(advice: Advice, diagnosis: Diagnosis, survivor: str | None) -> Advice:
     """Return the advice of `fab diagnose`, which names a task in place of `recover`."""
-    from fleetrecover.cluster.options import Remedy
-    from fleetrecover.diagnosis.suggestions import suggested_commands
-    from fleetrecover.flows.recovery.single_step import rewrite_advice_for_fab
-
     if diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None:
         task = _("`fab fence{options}` shows the plan and begins the recovery", options=settings.fab_options)
     elif diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
@@ -175,9 +195,6 @@ def _advise_fab_tasks(advice: Advice, diagnosis: Diagnosis, survivor: str | None
 
 def _diagnose_and_ask_password(surveyed: Survey, options: RecoverOptions) -> Diagnosis:
     """Diagnose a survey. If etcd needs a user, ask for the password first."""
-    from fleetrecover.diagnosis.diagnose import diagnose as diagnose_survey
-    from fleetrecover.diagnosis.rules.members import needs_etcd_user
-
     diagnosis = diagnose_survey(surveyed, options)
     if needs_etcd_user(diagnosis.findings):
         ask_etcd_password()
@@ -190,16 +207,12 @@ def _rewrite_hints_for_fab(task: str, survivor: str | None) -> Iterator[None]:
     try:
         yield
     except Undetermined as error:
-        from fleetrecover.flows.recovery.single_step import rewrite_advice_for_fab
-
         if settings.fab_options is not None:
             error.next_steps = rewrite_advice_for_fab(error.next_steps, task, survivor)
         raise
 
 
 def _print_trial(trial: Trial) -> None:
-    from fleetrecover.report.tables import print_wrapped
-
     result = trial.error or _(
         "revision {revision}, {keys}, hash {hash} ({seconds:.1f} s)",
         revision=trial.revision,
@@ -212,8 +225,6 @@ def _print_trial(trial: Trial) -> None:
 
 def run_trial_boots(surveyed: Survey, diagnosis: Diagnosis, transport: Transport) -> list[Trial]:
     """Run the trial boot of each candidate."""
-    from fleetrecover.flows.recovery.trial import trial_boot_candidates
-
     return trial_boot_candidates(surveyed, diagnosis, transport, settings.build_progress_reporter(surveyed.fleet))
 
 
@@ -258,20 +269,14 @@ def _make_and_print_plan(
     output: Path | None = None,
     written: WrittenInventory | None = None,
 ) -> None:
-    from fleetrecover.flows.leased_keys import collect_survivor_leased_keys
-    from fleetrecover.flows.losses import compute_survivor_choice_losses
-    from fleetrecover.flows.recovery.observe import survey_and_plan
-
     if origin is not None:
-        from fleetrecover.cli.offline import plan_from_survey_file
-
         found, diagnosis, recovery_plan = plan_from_survey_file(origin, options)
     else:
         with (
             open_fleet_with_cache(written) as (fleet, transport, cache),
             _rewrite_hints_for_fab("plan", options.survivor),
         ):
-            found, diagnosis, recovery_plan = survey_and_plan(
+            found, diagnosis, recovery_plan = observe.survey_and_plan(
                 build_recover_environment(fleet, transport, None, cache=cache), options
             )
             if recovery_plan is not None and not recovery_plan.resumed:
@@ -287,11 +292,6 @@ def _make_and_print_plan(
 
 
 def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Plan, output: Path | None) -> None:
-    from fleetrecover.records.documents import losses_field, plan_document
-    from fleetrecover.records.saved_plan import format_plan_file
-    from fleetrecover.report.console import print_plan
-    from fleetrecover.util.files import write_private
-
     document = plan_document(found, diagnosis, recovery_plan)
     if output is not None:
         write_private(output, format_plan_file(document))
@@ -306,28 +306,15 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
         )
     if settings.json:
         print_json(document | losses_field(recovery_plan.lost_objects))
+    elif settings.out.is_terminal and not settings.verbose:
+        print_with_pager(settings.out, lambda out: print_plan_outline(out, found, recovery_plan, diagnosis=diagnosis))
     else:
-        from fleetrecover.report.plan import print_plan_outline
-        from fleetrecover.report.terminal import print_with_pager
-
-        if settings.out.is_terminal and not settings.verbose:
-            print_with_pager(
-                settings.out, lambda out: print_plan_outline(out, found, recovery_plan, diagnosis=diagnosis)
-            )
-        else:
-            print_with_pager(settings.out, lambda out: print_plan(out, found, diagnosis, recovery_plan))
+        print_with_pager(settings.out, lambda out: report_console.print_plan(out, found, diagnosis, recovery_plan))
     if settings.fab_options is not None:
-        from fleetrecover.flows.recovery.single_step import describe_next_command
-        from fleetrecover.report.ending import print_next_steps
-
         print_next_steps(settings.err, as_advice(describe_next_command(recovery_plan, (), settings.fab_options)))
 
 
 def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
-    from fleetrecover.endings.conclusion import drop_recover_promises
-    from fleetrecover.endings.next import decide_next_steps
-    from fleetrecover.report.console import print_nothing_to_do
-
     if settings.json:
         base = {"schema": 1, "cluster": found.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
         print_json({**base, "excluded": [], "stages": []}, decide_next_steps(found, diagnosis))
@@ -415,8 +402,6 @@ def recover(
 
 
 def _read_saved_plan(path: Path) -> SavedPlan:
-    from fleetrecover.records.saved_plan import read_plan
-
     return read_plan(path)
 
 
@@ -428,18 +413,10 @@ def _recover_and_print_report(
     written: WrittenInventory | None,
 ) -> None:
     with open_fleet_with_cache(written) as (fleet, transport, surveyed):
-        from fleetrecover.survey.cache import ReadCache
-        from fleetrecover.survey.collect import start_background_survey
-
         cache = surveyed or ReadCache()
         if surveyed is None:
-            start_background_survey(fleet, transport, cache)
-        # These imports run while the nodes respond.
-        from fleetrecover.cli.next_command import recover_interactively
-        from fleetrecover.flows.recovery import flow
-        from fleetrecover.records.documents import report_document
-        from fleetrecover.report.console import print_recovery_report
-
+            collect.start_background_survey(fleet, transport, cache)
+        # The lazy imports of what follows run while the nodes respond.
         env = build_recover_environment(fleet, transport, yes, cache=cache, primaries=primaries)
         is_attended = yes is None and saved_plan is None and not settings.json and sys.stdin.isatty()
         report = recover_interactively(env, options) if is_attended else flow.recover(env, options, agreed=saved_plan)
@@ -453,12 +430,6 @@ def _recover_and_print_report(
 @app.command()
 def verify() -> None:
     """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
-    from fleetrecover.cluster.options import RecoverOptions
-    from fleetrecover.endings.next import decide_next_steps, describe_next
-    from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
-    from fleetrecover.records.documents import verification_document
-    from fleetrecover.report.diagnosis import print_verified_cluster
-
     with open_fleet() as (fleet, transport):
         found, options = survey_for_recovery(fleet, transport, RecoverOptions())
         conclusion = check_and_conclude(found, _diagnose_and_ask_password(found, options), transport, options)
@@ -488,19 +459,6 @@ def step(
     patroni_primary: PatroniPrimary = None,
 ) -> None:
     """Run one kind of step, as the `fab` tasks do."""
-    from fleetrecover.flows.recovery.single_step import (
-        describe_next_command,
-        does_task_complete_plan,
-        find_ready_task_steps,
-        list_step_nodes,
-        run_task_steps,
-        was_plan_confirmed_earlier,
-    )
-    from fleetrecover.report.confirmation import print_summary
-    from fleetrecover.report.console import print_stages
-    from fleetrecover.report.tables import print_wrapped
-    from fleetrecover.steps import AddMember, Stage
-
     result_text = ""
     is_last = False
     done: list[str] = []
@@ -528,7 +486,7 @@ def step(
         if adds_voter and len(survey.healthy_nodes) == 1:
             print_message(_("The cluster takes no writes from now until `fab join` has started the new voter."))
         cluster, answer = survey.fleet.cluster, yes
-        if not was_plan_confirmed_earlier(plan):
+        if not single_step.was_plan_confirmed_earlier(plan):
             print_summary(settings.err, survey, diagnosis, plan)
             require_named_primaries(plan.leased, patroni_primary or (), cluster, yes)
         elif yes is None:
@@ -538,7 +496,7 @@ def step(
     with open_fleet() as (fleet, transport), _rewrite_hints_for_fab(task, survivor):
         with_words = replace(build_recover_environment(fleet, transport, yes, task), confirm=confirm)
         options = build_recover_options(dead, survivor, method="reset")
-        outcomes = run_task_steps(with_words, options, task, host)
+        outcomes = single_step.run_task_steps(with_words, options, task, host)
         report = None
         if is_last and not settings.dry_run:
             report, result_text = _finish_run(build_recover_environment(fleet, transport, yes, f"fab {task}"), options)
@@ -550,9 +508,6 @@ def step(
 
 def _finish_run(env: RecoverEnvironment, options: RecoverOptions) -> tuple[RecoveryReport | None, str]:
     """Finish the run after its last step. Return the report, or None if steps remain after all, and what comes next."""
-    from fleetrecover.flows.recovery.single_step import describe_next_command, finish_run
-    from fleetrecover.planning.plan import Plan
-
     result = finish_run(env, options)
     if isinstance(result, Plan):
         return None, describe_next_command(result, (), settings.fab_options or "")
@@ -562,11 +517,6 @@ def _finish_run(env: RecoverEnvironment, options: RecoverOptions) -> tuple[Recov
 def _print_task_result(
     task: str, hosts: Sequence[str], outcomes: Sequence[StepResult], following: str, report: RecoveryReport | None
 ) -> None:
-    from fleetrecover.endings.triage import Ending
-    from fleetrecover.records.documents import report_document, step_result_document
-    from fleetrecover.report.console import print_recovery_report
-    from fleetrecover.report.ending import print_ending
-
     if settings.json:
         steps = [step_result_document(outcome) for outcome in outcomes]
         finished = {} if report is None else {"report": report_document(report)}

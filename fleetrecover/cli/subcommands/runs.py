@@ -4,9 +4,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
+lazy from rich.console import Console
 
 from fleetrecover.cli.context import (
     open_fleet,
@@ -20,12 +21,49 @@ from fleetrecover.cli.params import Yes
 from fleetrecover.errors import Degraded, FleetRecoverError, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 from fleetrecover.next_steps import Advice, as_advice
-
-if TYPE_CHECKING:
-    from rich.console import Console
-
-    from fleetrecover.facts import Survey
-    from fleetrecover.flows.undo.flow import UndoReport
+lazy from fleetrecover.cluster.options import Remedy
+lazy from fleetrecover.cluster.runs import closed_run_ids, run_by_id
+lazy from fleetrecover.diagnosis.advice import refuse_missing_permissions
+lazy from fleetrecover.endings.run_advice import restart_clients_advice
+lazy from fleetrecover.endings.triage import Ending
+lazy from fleetrecover.facts import Survey
+lazy from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
+lazy from fleetrecover.flows.undo import flow as undo_flow
+lazy from fleetrecover.flows.undo.cleanup import delete_run_backups, require_healthy_cluster
+lazy from fleetrecover.flows.undo.flow import UndoEnvironment, UndoReport, build_dry_run_report
+lazy from fleetrecover.planning.undo.clean import (
+    AcceptedLoss,
+    describe_losses,
+    plan_backup_removal,
+    refuse_any_unaccepted_loss,
+)
+lazy from fleetrecover.records.documents import losses_field
+lazy from fleetrecover.records.journal import (
+    find_journal_path,
+    read_events,
+    read_past_runs,
+    runs_document,
+    state_directory,
+)
+lazy from fleetrecover.report import timeline
+lazy from fleetrecover.report.advice import DIAGNOSE_ADVICE
+lazy from fleetrecover.report.confirmation import print_undo_summary
+lazy from fleetrecover.report.console import (
+    print_kubernetes_health,
+    print_run_timeline,
+    print_stages,
+    print_verification,
+)
+lazy from fleetrecover.report.ending import print_ending, print_next_steps
+lazy from fleetrecover.report.html import render_html
+lazy from fleetrecover.report.losses import print_leased_keys, print_plan_losses
+lazy from fleetrecover.report.markdown import render_markdown
+lazy from fleetrecover.report.runs import print_runs
+lazy from fleetrecover.report.tables import print_wrapped
+lazy from fleetrecover.survey import collect, verify
+lazy from fleetrecover.survey.kept_data import probe_run_backups
+lazy from fleetrecover.util.files import write_private
+lazy from fleetrecover.util.run_names import LAST
 
 app = typer.Typer()
 listing = typer.Typer()
@@ -60,14 +98,11 @@ def undo(
     dry_run: _DryRun = False,
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
-    from fleetrecover.flows.undo.flow import undo_run
-    from fleetrecover.util.run_names import LAST
-
     wanted = _require_run_or_option(run, LAST if last else None, "--last")
     accepted = _parse_accept_loss(accept_loss)
     with open_fleet() as (fleet, transport):
         env = _build_undo_environment(fleet, transport, yes, dry_run=dry_run)
-        done = undo_run(env, wanted, accepted, keep_revision=keep_revision)
+        done = undo_flow.undo_run(env, wanted, accepted, keep_revision=keep_revision)
     if settings.json:
         print_json(_undo_report_document(done), _advise_after_undo(done))
     else:
@@ -77,19 +112,12 @@ def undo(
 
 
 def _advise_after_undo(done: UndoReport) -> Advice:
-    from fleetrecover.endings.run_advice import restart_clients_advice
-    from fleetrecover.report.advice import DIAGNOSE_ADVICE
-
     if done.outcome != "nothing" and not done.is_available:
         return as_advice(done.kubernetes.advice, DIAGNOSE_ADVICE)
     return as_advice(done.kubernetes.advice, restart_clients_advice() if done.lowered_revision else None)
 
 
 def _print_undo_result(done: UndoReport) -> None:
-    from fleetrecover.endings.triage import Ending
-    from fleetrecover.report.console import print_kubernetes_health, print_verification
-    from fleetrecover.report.ending import print_ending
-
     result, *facts = _describe_undo_result(done)
     ending = Ending(cause=result, advice=Advice(facts=tuple(facts)) + _advise_after_undo(done))
 
@@ -138,11 +166,6 @@ def clean(
     dry_run: _DryRun = False,
 ) -> None:
     """Delete a run's backups once the cluster is healthy."""
-    from fleetrecover.flows.undo.cleanup import delete_run_backups
-    from fleetrecover.records.journal import state_directory
-    from fleetrecover.report.ending import print_next_steps
-    from fleetrecover.report.tables import print_wrapped
-
     wanted = _require_run_or_option(run, "" if finished else None, "--finished")
     accepted = _parse_accept_loss(accept_loss)
     with open_fleet() as (fleet, transport):
@@ -198,16 +221,7 @@ def _require_run_or_option(run: str | None, run_from_option: str | None, option:
 
 def _find_runs_to_clean(fleet: Any, transport: Any, accepted: Any) -> tuple[list[str], list[str]]:
     """Return the closed runs and, if there are several, their accepted losses. Raises Refused for any other loss."""
-    from fleetrecover.cluster.runs import closed_run_ids
-    from fleetrecover.diagnosis.advice import refuse_missing_permissions
-    from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
-    from fleetrecover.flows.undo.cleanup import require_healthy_cluster
-    from fleetrecover.planning.undo.clean import describe_losses, refuse_any_unaccepted_loss
-    from fleetrecover.survey.collect import take_survey
-    from fleetrecover.survey.kept_data import probe_run_backups
-    from fleetrecover.survey.verify import verify_cluster
-
-    survey = take_survey(fleet, transport)
+    survey = collect.take_survey(fleet, transport)
     refuse_missing_permissions(survey.nodes, _("nothing was removed"))
     runs = _sort_repairs_first(survey, closed_run_ids(survey))
     if len(runs) < 2 or not survey.healthy_nodes:
@@ -216,7 +230,7 @@ def _find_runs_to_clean(fleet: Any, transport: Any, accepted: Any) -> tuple[list
         survey = probe_run_backups(survey, transport, run)
     losses = describe_losses(survey, runs)
     if losses:
-        __, verification = verify_cluster(fleet, transport, None, survey)
+        __, verification = verify.verify_cluster(fleet, transport, None, survey)
         require_healthy_cluster(verification)
     with add_lost_keys_to_refusal(survey, transport, runs):
         refuse_any_unaccepted_loss(survey, runs, accepted)
@@ -235,14 +249,6 @@ def report(
     last: Annotated[bool, typer.Option("--last", help=_("The latest run on this workstation."))] = False,
 ) -> None:
     """Show what a run did, from this workstation's journal. Connects to no node."""
-    from fleetrecover.records.journal import find_journal_path, read_events
-    from fleetrecover.report import timeline
-    from fleetrecover.report.console import print_run_timeline
-    from fleetrecover.report.html import render_html
-    from fleetrecover.report.markdown import render_markdown
-    from fleetrecover.util.files import write_private
-    from fleetrecover.util.run_names import LAST
-
     journal = find_journal_path(_require_run_or_option(run, LAST if last else None, "--last"))
     story = timeline.build_timeline(journal.stem, journal.parent.name, read_events(journal, translatable=True))
     for path, text in ((html, render_html), (markdown, render_markdown)):
@@ -257,8 +263,6 @@ def report(
 
 def _parse_accept_loss(argument: str | None) -> Any:
     """Parse `--accept-loss`. Raises UsageError."""
-    from fleetrecover.planning.undo.clean import AcceptedLoss
-
     if argument is None:
         return AcceptedLoss()
     count = "0" if argument == "unknown" else argument.removesuffix(",unknown")
@@ -281,9 +285,6 @@ def _build_undo_environment(
 
     A dry run ends the command in place of that prompt. `as_list` selects the JSON document of `clean --finished`.
     """
-    from fleetrecover.flows.undo.flow import UndoEnvironment
-    from fleetrecover.planning.undo.clean import plan_backup_removal
-
     agreed: dict[str, Any] = {}
 
     def confirm(survey: Any, plan: Any) -> None:
@@ -310,8 +311,6 @@ def _build_undo_environment(
 
 def _end_dry_run(plans: Sequence[Any], *, as_list: bool) -> None:
     """Exit with 0. With `--json`, first print the documents that the plans would lead to."""
-    from fleetrecover.flows.undo.flow import build_dry_run_report
-
     if settings.json:
         documents = [_undo_report_document(build_dry_run_report(plan)) for plan in plans]
         print_json({"schema": 1, "runs": documents} if as_list else documents[0])
@@ -321,10 +320,6 @@ def _end_dry_run(plans: Sequence[Any], *, as_list: bool) -> None:
 
 def _print_undo_plan(out: Any, survey: Any, plan: Any) -> None:
     """Print the summary of an undo. With -v, every step and every lost object comes before it."""
-    from fleetrecover.report.confirmation import print_undo_summary
-    from fleetrecover.report.console import print_stages
-    from fleetrecover.report.losses import print_leased_keys, print_plan_losses
-
     if settings.verbose:
         print_stages(out, plan.stages, commands_of=survey.fleet)
         print_plan_losses(out, plan.lost_objects)
@@ -335,9 +330,6 @@ def _print_undo_plan(out: Any, survey: Any, plan: Any) -> None:
 
 def _print_clean_plans(out: Any, survey: Any, plans: Sequence[Any], losses: Sequence[str]) -> None:
     """Print each run whose backups would be deleted, then the accepted losses and the total size."""
-    from fleetrecover.report.console import print_stages
-    from fleetrecover.report.tables import print_wrapped
-
     total = Counter[str]()
     for plan in plans:
         total.update(plan.frees)
@@ -360,8 +352,6 @@ def _print_clean_plans(out: Any, survey: Any, plans: Sequence[Any], losses: Sequ
 
 
 def _undo_report_document(undo_report: Any) -> dict[str, Any]:
-    from fleetrecover.records.documents import losses_field
-
     return {
         "schema": 1,
         "run": undo_report.run,
@@ -383,9 +373,6 @@ def _undo_report_document(undo_report: Any) -> dict[str, Any]:
 @listing.command()
 def runs() -> None:
     """List the past runs on this workstation."""
-    from fleetrecover.records.journal import read_past_runs, runs_document
-    from fleetrecover.report.runs import print_runs
-
     found = list(read_past_runs())
     if settings.json:
         print_json(runs_document(found))
@@ -395,7 +382,4 @@ def runs() -> None:
 
 def _sort_repairs_first(survey: Survey, runs: Sequence[str]) -> list[str]:
     """Put the repairs first: their backups are compared through the records of other runs, and no run needs theirs."""
-    from fleetrecover.cluster.options import Remedy
-    from fleetrecover.cluster.runs import run_by_id
-
     return sorted(runs, key=lambda run: run_by_id(survey, run).kind != Remedy.REPAIR)

@@ -3,7 +3,7 @@
 import re
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 
@@ -23,10 +23,34 @@ from fleetrecover.cli.params import At, BumpRevision, Dead, PatroniPrimary, Yes,
 from fleetrecover.errors import Degraded, InputError, Refused, StoppedPartWay, Undetermined, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 from fleetrecover.next_steps import NO_ADVICE
-
-if TYPE_CHECKING:
-    from fleetrecover.snapshots.prune import Pruning
-    from fleetrecover.snapshots.save import SavedSnapshot
+lazy from fleetrecover.diagnosis.suggestions import Rerun
+lazy from fleetrecover.flows.restore.flow import preview_restore, restore_snapshot
+lazy from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions
+lazy from fleetrecover.planning.data_loss import assess_restore_loss
+lazy from fleetrecover.report.snapshots import (
+    catalogue_document,
+    print_catalogue,
+    print_prune_result,
+    print_restore_plan,
+    print_restore_result,
+    print_save_result,
+    print_schedule,
+    print_snapshots_to_prune,
+    prune_result_document,
+    restore_dry_run_document,
+    restore_result_document,
+    save_result_document,
+    schedule_document,
+)
+lazy from fleetrecover.report.tables import print_wrapped
+lazy from fleetrecover.snapshots import listing as snapshot_listing, prune as pruning, schedule as scheduling
+lazy from fleetrecover.snapshots.catalogue import describe_cut_listing
+lazy from fleetrecover.snapshots.listing import bucket_listing_error
+lazy from fleetrecover.snapshots.prune import Pruning
+lazy from fleetrecover.snapshots.save import SavedSnapshot, save_snapshot
+lazy from fleetrecover.snapshots.schedule_options import ScheduleOptions
+lazy from fleetrecover.survey import collect
+lazy from fleetrecover.survey.cache import ReadCache
 
 app = typer.Typer(
     help=_("List, save, restore and schedule snapshots."),
@@ -66,15 +90,11 @@ def list_(
     ] = True,
 ) -> None:
     """List the snapshots on all nodes (read only). With -v or in a pipe, each distinct content has a row."""
-    from fleetrecover.report.snapshots import catalogue_document, print_catalogue
-    from fleetrecover.report.tables import print_wrapped
-    from fleetrecover.snapshots.catalogue import describe_cut_listing
-    from fleetrecover.snapshots.listing import bucket_listing_error, list_snapshots
-    from fleetrecover.survey.collect import take_survey
-
     with open_fleet() as (fleet, transport):
-        survey = take_survey(fleet, transport) if loss else None
-        found = list_snapshots(fleet, transport, local, survey=survey, progress=report_transfer_progress)
+        survey = collect.take_survey(fleet, transport) if loss else None
+        found = snapshot_listing.list_snapshots(
+            fleet, transport, local, survey=survey, progress=report_transfer_progress
+        )
     if settings.json:
         print_json(catalogue_document(fleet.cluster, found))
     else:
@@ -100,9 +120,6 @@ def save(
     ] = None,
 ) -> None:
     """Take a snapshot from a running member now, and copy it to every reachable node."""
-    from fleetrecover.report.snapshots import print_save_result, save_result_document
-    from fleetrecover.snapshots.save import save_snapshot
-
     with open_fleet() as (fleet, transport):
         events = settings.build_progress_reporter(fleet)
         saved = save_snapshot(
@@ -121,8 +138,6 @@ def save(
 
 
 def _build_partial_save_error(saved: SavedSnapshot, member: str | None) -> StoppedPartWay | None:
-    from fleetrecover.diagnosis.suggestions import Rerun
-
     missing = join_text("; ", (format_text("{}: {}", node, why) for node, why in saved.placed.items() if why))
     if saved.upload_error:
         problem = _(
@@ -198,22 +213,9 @@ def restore(
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
     names, moment = build_recover_options(dead, None).dead, parse_moment_option(at, "--at")
     with open_fleet() as (fleet, transport):
-        from fleetrecover.survey.cache import ReadCache
-        from fleetrecover.survey.collect import start_background_survey
-
         cache = ReadCache()
-        start_background_survey(fleet, transport, cache)
-        # These imports run while the nodes respond.
-        from fleetrecover.flows.restore.flow import preview_restore, restore_snapshot
-        from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions
-        from fleetrecover.planning.data_loss import assess_restore_loss
-        from fleetrecover.report.snapshots import (
-            print_restore_plan,
-            print_restore_result,
-            restore_dry_run_document,
-            restore_result_document,
-        )
-
+        collect.start_background_survey(fleet, transport, cache)
+        # The lazy imports of what follows run while the nodes respond.
         wanted = RestoreOptions(
             snapshot=snapshot,
             dead=names,
@@ -284,9 +286,6 @@ def schedule(
     ] = None,
 ) -> None:
     """Schedule snapshots on every node, and take one now. An omitted option keeps its installed value."""
-    from fleetrecover.snapshots import schedule as flow
-    from fleetrecover.snapshots.schedule_options import ScheduleOptions
-
     wanted = ScheduleOptions(
         every=None if every is None else parse_duration_seconds(every, "--every"),
         keep=keep,
@@ -294,27 +293,23 @@ def schedule(
     )
     with open_fleet() as (fleet, transport):
         events = settings.build_progress_reporter(fleet)
-        found = flow.install_schedules(fleet, transport, events, wanted)
+        found = scheduling.install_schedules(fleet, transport, events, wanted)
     _print_schedule_status(fleet.cluster, found)
 
 
 @app.command()
 def unschedule() -> None:
     """Remove the schedule from every node. The snapshots stay."""
-    from fleetrecover.snapshots import schedule as flow
-
     with open_fleet() as (fleet, transport):
-        found = flow.remove_schedules(fleet, transport)
+        found = scheduling.remove_schedules(fleet, transport)
     _print_schedule_status(fleet.cluster, found)
 
 
 @app.command()
 def status() -> None:
     """Show each node's schedule and its last result (read only). Exit code 10: failing. 12: unknown."""
-    from fleetrecover.snapshots import schedule as flow
-
     with open_fleet() as (fleet, transport):
-        found = flow.query_schedule_statuses(fleet, transport)
+        found = scheduling.query_schedule_statuses(fleet, transport)
     _print_schedule_status(fleet.cluster, found)
     if all(row.status is None for row in found):
         raise typer.Exit(Undetermined.code)
@@ -322,8 +317,6 @@ def status() -> None:
 
 
 def _print_schedule_status(cluster: str, found: Any) -> None:
-    from fleetrecover.report.snapshots import print_schedule, schedule_document
-
     if settings.json:
         print_json(schedule_document(cluster, found))
     else:
@@ -356,12 +349,8 @@ def prune(
     yes: Yes = None,
 ) -> None:
     """Delete old snapshots. Needs quorum, and never deletes the latest or damaged ones."""
-    from fleetrecover.report.snapshots import print_prune_result, print_snapshots_to_prune, prune_result_document
-    from fleetrecover.snapshots import prune as flow
-    from fleetrecover.snapshots.catalogue import describe_cut_listing
-
     with open_fleet() as (fleet, transport):
-        plan = flow.plan_pruning(
+        plan = pruning.plan_pruning(
             fleet,
             transport,
             keep,
@@ -392,7 +381,7 @@ def prune(
             print_snapshots_to_prune(settings.err, plan.rows)
             require_confirmation(fleet.cluster, yes)
         plan = confirm_pruning_named_snapshots(fleet.cluster, plan, yes)
-        flow.delete_pruned_snapshots(fleet, transport, plan)
+        pruning.delete_pruned_snapshots(fleet, transport, plan)
     if settings.json:
         print_json(prune_result_document(fleet.cluster, plan))
     else:
@@ -401,8 +390,6 @@ def prune(
 
 def confirm_pruning_named_snapshots(cluster: str, plan: Pruning, yes: str | None) -> Pruning:
     """Ask separately before deleting snapshots that a person named, since a name suggests that they are wanted."""
-    from fleetrecover.report.snapshots import print_snapshots_to_prune
-
     if not plan.by_hand:
         return plan
     print_snapshots_to_prune(settings.err, plan.by_hand, _("old, but named by hand"))

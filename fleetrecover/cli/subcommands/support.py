@@ -9,6 +9,10 @@ from fleetrecover.cli.context import print_json, settings
 from fleetrecover.cli.subcommands.runs import MaybeRun
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
+lazy from fleetrecover.records.journal import find_journal_path
+lazy from fleetrecover.report.support import build_support_files, pack_support_archive
+lazy from fleetrecover.report.tables import print_wrapped
+lazy from fleetrecover.util.files import write_private_bytes
 
 app = typer.Typer()
 
@@ -27,11 +31,6 @@ def support(
 
     With --trace FILE, the archive has that trace of an earlier command, and RUN is optional.
     """
-    from fleetrecover.records.journal import find_journal_path
-    from fleetrecover.report.support import build_support_files, pack_support_archive
-    from fleetrecover.report.tables import print_wrapped
-    from fleetrecover.util.files import write_private_bytes
-
     if run is None and settings.trace_file is None:
         raise UsageError(_("support needs a RUN, or --trace FILE"), hint=_("`fleetrecover runs` lists the runs"))
     journal = None if run is None else find_journal_path(run)

@@ -8,6 +8,11 @@ import typer
 
 from fleetrecover.cli.context import open_fleet, print_json, settings
 from fleetrecover.language import _
+lazy from fleetrecover.etcd import describe
+lazy from fleetrecover.facts import KEPT_INFIX, run_id_of_backup_name
+lazy from fleetrecover.flows.inspect import inspect_local_path
+lazy from fleetrecover.flows.run_config import read_run_config
+lazy from fleetrecover.report.tables import print_wrapped
 
 app = typer.Typer()
 
@@ -24,10 +29,6 @@ def run_config(
 
     If the host has no etcd container, the command is derived from another host's.
     """
-    from fleetrecover.facts import KEPT_INFIX, run_id_of_backup_name
-    from fleetrecover.flows.run_config import read_run_config
-    from fleetrecover.report.tables import print_wrapped
-
     with open_fleet(host) as (fleet, transport):
         found = read_run_config(fleet, transport, host, container)
     if settings.json:
@@ -71,9 +72,6 @@ def inspect(
     ] = False,
 ) -> None:
     """Inspect a local data directory, WAL file, database or snapshot (read only)."""
-    from fleetrecover.etcd import describe
-    from fleetrecover.flows.inspect import inspect_local_path
-
     found = inspect_local_path(path, full=full)
     if settings.json:
         print_json({"schema": 1} | describe.inspection_to_json(found))
