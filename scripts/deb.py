@@ -3,7 +3,8 @@
     python scripts/deb.py [TARGET.deb]
 
 What is packed is what `scripts/pyz.py` packs, in a private directory, so that no Python package of the system is touched or
-needed. Compiled modules are for one version of Python: the package depends on that one (`python3.11`, say).
+needed. Compiled modules are for one version of Python: the program runs with that one from PATH, such as `python3.15`.
+The package only recommends it, because most releases of Debian and Ubuntu do not have it.
 """
 
 import compileall
@@ -27,7 +28,7 @@ from fleetrecover.cli.root import build_click_group
 
 PYTHON = f"python3.{sys.version_info[1]}"
 HOME = "usr/lib/fleetrecover"
-LAUNCHER = f"""#!/usr/bin/{PYTHON} -I
+LAUNCHER = f"""#!/usr/bin/env -S {PYTHON} -I
 import sys
 sys.path.insert(0, "/{HOME}/site")
 from fleetrecover.cli.entry import main
@@ -38,16 +39,16 @@ Version: {version}
 Architecture: {architecture}
 Maintainer: the authors of fleetrecover <fleetrecover@localhost>
 Installed-Size: {size}
-Depends: {python}, libc6 (>= 2.28)
-Recommends: openssh-client
+Depends: libc6 (>= 2.28)
+Recommends: {python}, openssh-client
 Section: admin
 Priority: optional
 Description: brings an etcd cluster back from permanent quorum loss
  One command on a bastion surveys all members over SSH, chooses the one that
  knows the most, brings the cluster back from it and proves what it did.
  .
- Its Python packages lie in a directory of its own: nothing else is needed,
- and no network.
+ Its Python packages lie in a directory of its own: it needs only {python}
+ in PATH, and no network.
 """
 COPYRIGHT = """Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
 Upstream-Name: fleetrecover

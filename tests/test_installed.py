@@ -6,6 +6,7 @@
 import os
 import re
 import shutil
+import stat
 import subprocess
 import sys
 import tempfile
@@ -20,8 +21,10 @@ from tests.wheels import installed_by_uv, pipx, wheelhouse
 
 ROOT = Path(__file__).parents[1]
 PYTHON = f"python3.{sys.version_info[1]}"
-BARE = (PYTHON, "dpkg", "dash", "libc-bin", "coreutils", "diffutils")
-"""What a Debian with nothing on it but that Python has, as far as dpkg and we need it."""
+INTERPRETER = Path(sys.executable).resolve()
+IS_PACKAGED = sys.base_prefix == "/usr"
+BARE = ("dpkg", "dash", "libc-bin", "coreutils", "diffutils", *([PYTHON] if IS_PACKAGED else []))
+"""What a Debian with nothing on it has, as far as dpkg and we need it."""
 INVENTORY = 'cluster = "p"\n[[hosts]]\nname = "a"\naddress = "127.0.0.1"\nport = 1\n'
 SCRIPTS = {each.name for each in ROOT.glob("fleetrecover/commands/scripts/*")}
 
@@ -65,11 +68,14 @@ def copied(packages: list[str], root: Path) -> None:
 @pytest.fixture
 def clean_root(tmp_path: Path) -> Iterator[Path]:
     """A Debian for `chroot`, which has that Python and little else."""
-    if os.geteuid() != 0 or shutil.which("apt-cache") is None or not Path("/usr/bin", PYTHON).exists():
-        pytest.skip(f"needs root, and a Debian whose own Python is {PYTHON}")
+    if os.geteuid() != 0 or shutil.which("apt-cache") is None:
+        pytest.skip("needs root on Debian or Ubuntu")
     root = tmp_path / "root"
     root.mkdir()
     copied(packages(), root)
+    if not IS_PACKAGED:
+        shutil.copytree(sys.base_prefix, root / sys.base_prefix.lstrip("/"), symlinks=True, dirs_exist_ok=True)
+        (root / "usr/bin" / PYTHON).symlink_to(INTERPRETER)
     yield root
     shutil.rmtree(root)
 
@@ -151,14 +157,19 @@ def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
 
 
 def test_an_ordinary_account_installs_it_with_the_readmes_line(tmp_path: Path) -> None:
-    if os.geteuid() != 0 or subprocess.run(["/usr/bin/python3", "-c", "import ensurepip"], check=False).returncode:
-        pytest.skip("needs root, and Debian's python3-venv")
+    if os.geteuid() != 0 or not all(each.stat().st_mode & stat.S_IXOTH for each in INTERPRETER.parents):
+        pytest.skip("needs root, and a Python that other accounts may run")
     [line] = re.findall(r"(?m)^python3 -m venv [^#]*", (ROOT / "README.md").read_text())
     with tempfile.TemporaryDirectory() as home:  # pytest's own directories are closed to other accounts
         house, checkout = shutil.copytree(wheelhouse(tmp_path), f"{home}/wheels"), f"{home}/fleetrecover"
         said("git", "-C", str(ROOT), "checkout-index", "--all", f"--prefix={checkout}/")
         said("chown", "-R", "nobody", home)
-        env = {"PATH": "/usr/bin:/bin", "HOME": home, "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": house}
+        env = {
+            "PATH": f"{INTERPRETER.parent}:/usr/bin:/bin",
+            "HOME": home,
+            "PIP_NO_INDEX": "1",
+            "PIP_FIND_LINKS": house,
+        }
         argv = ["sh", "-c", f"{line} && fleetrecover --version"]
         done = subprocess.run(argv, cwd=checkout, env=env, user="nobody", capture_output=True, text=True, check=False)
     assert __version__ in done.stdout.splitlines()[-1], done.stderr

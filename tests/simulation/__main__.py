@@ -29,7 +29,7 @@ def everything(seed: str, histories: int, workers: int) -> Count:
     """Judge so many histories, on so many cores."""
     starts = range(0, histories, CHUNK)
     total = Count()
-    # Only a forked worker finds the functions of a package's __main__, and Python 3.14 no longer forks by default.
+    # Only a forked worker finds the functions of a package's __main__.
     with ProcessPoolExecutor(workers, get_context("fork")) as pool:
         for found in pool.map(
             some, [seed] * len(starts), starts, [min(histories, start + CHUNK) for start in starts], chunksize=1
