@@ -1,4 +1,4 @@
-"""The phases that a recovery and a restore have in common: blocking the units, and verifying the new cluster.
+"""The phases that a recovery and a restore have in common: blocking the units, verifying, and closing the run.
 
 Each run has its own rules for leaving out a host that fails, and passes them in.
 """
@@ -12,6 +12,8 @@ from fleetrecover.apply.start import unblock_held_units
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import Survey
+from fleetrecover.flows.last_checks import query_missing_schedules
+from fleetrecover.flows.leave_out import LeftOut
 from fleetrecover.planning.failed_hosts import Failures, await_unhealthy_stage
 from fleetrecover.steps import Stage
 
@@ -74,3 +76,11 @@ def await_unhealthy_members(
             raise
         return True
     return False
+
+
+def finish_run(driver: Driver, closing: Stage | None, left_out: LeftOut, last_survey: Survey) -> tuple[Failures, str]:
+    """Close a verified run on its nodes. Return the failures that leave it open, and the advice on missing schedules."""
+    if closing is not None and (failures := driver.run_closing_stage(closing)):
+        return failures, ""
+    left_out.mark_run_finished_on_hosts(driver.survey)
+    return {}, query_missing_schedules(left_out.env, last_survey)

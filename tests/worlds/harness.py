@@ -25,6 +25,7 @@ import fleetrecover.flows.restore.flow
 import fleetrecover.flows.restore.observe
 import fleetrecover.flows.restore.run
 import fleetrecover.flows.rke_sources
+import fleetrecover.flows.run_phases
 import fleetrecover.flows.salvage
 import fleetrecover.flows.session
 import fleetrecover.flows.undo.cleanup
@@ -290,9 +291,9 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.recovery.run: {
         "take_survey": survey_of,
         "mark_snapshots_ahead_of_recovery": lambda *_, **__: NO_ADVICE,  # a world has no snapshots
-        "query_missing_schedules": lambda *_: "",
         "compute_survivor_choice_losses": lambda *_: None,
     },
+    fleetrecover.flows.run_phases: {"query_missing_schedules": lambda *_: ""},
     fleetrecover.flows.recovery.replan: {"generate_run_id": Clock.new_run},
     fleetrecover.flows.recovery.single_step: {
         "collect_survivor_leased_keys": lambda plan, *_: plan,
@@ -309,7 +310,6 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.restore.run: {
         "generate_run_id": Clock.new_run,
         "take_survey": survey_of,
-        "query_missing_schedules": lambda *_: "",
     },
     fleetrecover.flows.restore.run.RestoreRun: dict.fromkeys(
         ("read_trial_boot_proof", "_mark_snapshots_ahead"), lambda *_: None

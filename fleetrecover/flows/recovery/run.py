@@ -52,14 +52,18 @@ from fleetrecover.errors import (
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, mark_permanent_containers
 from fleetrecover.flows.last_checks import (
     await_and_check_kubernetes,
-    query_missing_schedules,
 )
 from fleetrecover.flows.leave_out import LeftOut, describe_continuation_run, journal_continuation_run
 from fleetrecover.flows.losses import compute_survivor_choice_losses
 from fleetrecover.flows.recovery.control_plane import ControlPlaneStarter
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.flows.recovery.replan import Replanner, with_confirmed_choices
-from fleetrecover.flows.run_phases import await_unhealthy_members, block_units_for_replanning, verify_until_settled
+from fleetrecover.flows.run_phases import (
+    await_unhealthy_members,
+    block_units_for_replanning,
+    finish_run,
+    verify_until_settled,
+)
 from fleetrecover.flows.salvage import assemble_database_and_wal
 from fleetrecover.flows.session import RunHandle
 from fleetrecover.kubernetes.losses import Losses
@@ -472,18 +476,18 @@ class RecoveryRun:
         kept = mark_snapshots_ahead_of_recovery(
             latest_survey, self.env.transport, self.env.events, plan.run, cache=self.env.cache
         )
-        schedules = query_missing_schedules(self.env, latest_survey) if outcome == "recovered" else ""
 
         # Any other run stays open on the nodes, so that the same command resumes it.
         proof = find_reset_proof(latest_survey, plan)
-        if outcome == "recovered" and plan.closing is not None:
-            self.failures.update(driver.run_closing_stage(_closing_stage_with_proof(plan.closing, proof)))
-            if self.failures:
+        schedules = ""
+        if outcome == "recovered":
+            closing = plan.closing and _closing_stage_with_proof(plan.closing, proof)
+            failures, schedules = finish_run(driver, closing, self._left_out, latest_survey)
+            self.failures.update(failures)
+            if failures:
                 outcome = "partial"
-            else:
+            elif closing is not None:
                 latest_survey = with_run_marked_closed(latest_survey, plan.run)
-        if outcome == "recovered" and failed:
-            self._left_out.mark_run_finished_on_hosts(survey)
 
         # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
         kubernetes = KubernetesHealth()

@@ -38,10 +38,7 @@ from fleetrecover.errors import (
 )
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Proof, Survey
-from fleetrecover.flows.last_checks import (
-    await_and_check_kubernetes,
-    query_missing_schedules,
-)
+from fleetrecover.flows.last_checks import await_and_check_kubernetes
 from fleetrecover.flows.leave_out import (
     LeftOut,
     describe_continuation_run,
@@ -53,7 +50,12 @@ from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.restore.hand_over import prepare_rke_restore
 from fleetrecover.flows.restore.observe import RestoreEnvironment, RestorePlanner
 from fleetrecover.flows.rke_sources import find_state_with_trusted_ca, write_state_zip
-from fleetrecover.flows.run_phases import await_unhealthy_members, block_units_for_replanning, verify_until_settled
+from fleetrecover.flows.run_phases import (
+    await_unhealthy_members,
+    block_units_for_replanning,
+    finish_run,
+    verify_until_settled,
+)
 from fleetrecover.flows.session import RunHandle, generate_run_id
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
@@ -227,13 +229,13 @@ class RestoreRun:
         latest_survey, verification = self.verify_with_retries(plan, trial)
         plan = _plan_without_failed_hosts(plan, self._left_out.errors)
         verified_at = self.env.clock()
-        if verification.ok and not self.failures and plan.closing is not None:
-            self.failures.update(driver.run_closing_stage(plan.closing))
-            self._left_out.mark_run_finished_on_hosts(survey)
+        schedules = ""
+        if verification.ok and not self.failures:
+            failures, schedules = finish_run(driver, plan.closing, self._left_out, latest_survey)
+            self.failures.update(failures)
         closed = verification.ok and not self.failures
         writable = driver.moments.get("writable")
         remaining = self._prepare_remaining_work(survey, latest_survey, plan)
-        schedules = query_missing_schedules(self.env, latest_survey) if closed else ""
         kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
         kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.handle.kubelets)
         later_runs = Advice(facts=tuple(map(describe_continuation_run, self._left_out.later_runs)))
