@@ -34,11 +34,11 @@ class RunPaths:
     booted/     the copy while the reset runs on it; dirty until it is called reset/
     reset/      the copy after a verified reset; `proof.json` has the state that it reported
     bumped/     the source of a reseed after a revision bump; removed when the run is closed
-    discarded-N/  data of an unfinished join
+    discarded-ID/ data of an unfinished join
     withdrawn/  what the run had put in place, moved here by `undo`
 
     `wal` is the WAL's directory, links resolved, where etcd has one of its own: its data then is two directories, perhaps on
-    two filesystems. What is moved whole (original, discarded-N, withdrawn) has its WAL beside the WAL's directory, in
+    two filesystems. What is moved whole (original, discarded-ID, withdrawn) has its WAL beside the WAL's directory, in
     `<wal>.fleetrecover/RUN/PART`, so that this is a rename, too; the link `wal-of-PART` says where. A copy is in one piece:
     its WAL is in its `member/wal` until it is installed.
     """

@@ -30,7 +30,7 @@ def format_bump_commands(step: Step, rt: Runtime, container: str, part: str, boo
 
 @dataclass(frozen=True)
 class BackUpData(ActionStep):
-    """Move all of the node's data into the run's directory. `part` is original/, or discarded-N/ after a failed join."""
+    """Move all of the node's data into the run's directory. `part` is original/, or discarded-ID/ after a failed join."""
 
     code: ClassVar[str] = "KeepData"
     words: ClassVar[str] = _("back up the data")

@@ -37,14 +37,13 @@ from fleetrecover.planning.restore.members import (
     restored_initial_cluster,
     select_restore_targets,
 )
-from fleetrecover.planning.run_record import build_base_manifest, plan_withdraw_idle_restores
+from fleetrecover.planning.run_record import build_base_manifest, plan_backup, plan_withdraw_idle_restores
 from fleetrecover.planning.stop_order import stop_leader_last_stages
 from fleetrecover.planning.undo.cancel import plan_cancel_idle_undos
 from fleetrecover.planning.units import build_fence_targets, unit_planner_for
 from fleetrecover.runtime import manual
 from fleetrecover.steps import (
     AwaitQuorum,
-    BackUpData,
     BeginStop,
     CheckFiles,
     EnsureImage,
@@ -409,16 +408,7 @@ def _swap_in_restored_data_steps(ctx: PlanContext, job: RestoreJob, node: NodeFa
         return []
     steps: list[Step] = []
     if node.has_member_data:
-        run_dir = node.run_dir(ctx.run)
-        taken = set(run_dir.discarded) if run_dir else set()
-        part = "original"
-        # On a node that had no data, this is restored data from an interrupted attempt. It must not become the backup.
-        if "original" in state.parts or (run_dir is not None and run_dir.no_data):
-            number = 1
-            while f"discarded-{number}" in taken:
-                number += 1
-            part = f"discarded-{number}"
-        steps.append(BackUpData(*ctx.step_location(node), part=part))
+        steps.append(plan_backup(ctx, node))
     label = next((each.data.label for each in ctx.survey.nodes if each.has_member_data and each.data is not None), "")
     return [*steps, InstallRestored(*ctx.step_location(node), label=label)]
 

@@ -55,7 +55,7 @@ DONE, READY = ("original", "adopted"), ("restored",)
 def told(two: dict[str, Any], parts: tuple[str, ...], **keep: Any) -> list[str]:
     """Describe the steps for n2, given that n1 has its restored data."""
     seen = with_node(begun(), "n2", **two)
-    seen = with_node(seen, "n2", run_dirs=(replace(seen.node("n2").run_dirs[0], **keep),))
+    seen = with_node(seen, "n2", run_dirs=(replace(seen.node("n2").run_dirs[0], original="original" in parts, **keep),))
     steps = [
         step
         for step in plan_restore(seen, states={"n1": restore_state(*DONE), "n2": restore_state(*parts)}).steps
@@ -71,14 +71,14 @@ def told(two: dict[str, Any], parts: tuple[str, ...], **keep: Any) -> list[str]:
         ({}, (), {}, ["SendSnapshot", "RestoreData", *SWITCH]),
         ({}, READY, {}, SWITCH),
         (BARE, (*READY, "original"), {}, ["Fence", "AdoptRestored", "StartOriginal always"]),
-        ({}, (*READY, "original"), {}, ["Fence", "KeepData discarded-1", *SWITCH[2:]]),
+        ({}, (*READY, "original"), {}, ["Fence", "KeepData discarded-2", *SWITCH[2:]]),
         (
             {},
             (*READY, "original"),
-            {"discarded": ("discarded-1", "discarded-2")},
-            ["Fence", "KeepData discarded-3", *SWITCH[2:]],
+            {"discarded": ("discarded-2", "discarded-2-2")},
+            ["Fence", "KeepData discarded-2-3", *SWITCH[2:]],
         ),
-        ({}, READY, {"no_data": True}, ["Fence", "KeepData discarded-1", *SWITCH[2:]]),
+        ({}, READY, {"no_data": True}, ["Fence", "KeepData discarded-2", *SWITCH[2:]]),
         ({}, DONE, {}, ["StartOriginal always"]),
         ({"containers": (own("running"),)}, DONE, {}, []),
         ({"containers": (own("running", restart_policy="no"),)}, DONE, {"policies": {"own2": "always"}}, SWITCH[-1:]),

@@ -434,9 +434,11 @@ def test_a_node_declared_dead_is_fenced_even_if_it_has_the_restored_data() -> No
 
 
 def test_a_second_discarded_directory_gets_the_next_number() -> None:
-    survey = with_node(OPEN, "n2", run_dirs=(replace(OPEN.node("n2").run_dirs[0], discarded=("discarded-1",)),))
+    survey = with_node(OPEN, "n2", run_dirs=(replace(OPEN.node("n2").run_dirs[0], discarded=("discarded-2",)),))
     plan = plan_restore(survey, states=HALF | {"n2": restore_state("original", "restored")})
-    assert [step.part for step in plan.steps if isinstance(step, s.BackUpData) and step.node == "n2"] == ["discarded-2"]
+    assert [step.part for step in plan.steps if isinstance(step, s.BackUpData) and step.node == "n2"] == [
+        "discarded-2-2"
+    ]
 
 
 def test_the_original_container_replaces_only_a_container_that_a_run_created() -> None:
