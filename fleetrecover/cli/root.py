@@ -220,7 +220,7 @@ def _invoke_and_report_errors(words: Sequence[str], sigint_handler: Interruption
     except FleetRecoverError as error:
         return report_error(error)
     except OSError as error:
-        # pathlib's exists(), is_dir() and iterdir() raise these for any path that the operator gives
+        # Any path that the operator gives can raise these.
         if error.filename is None or error.errno not in (errno.EACCES, errno.ENAMETOOLONG, errno.ELOOP):
             raise
         return report_error(InputError(f"{error.filename}: {error.strerror}"))

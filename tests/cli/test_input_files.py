@@ -16,6 +16,7 @@ from fleetrecover.cli.context import settings
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible import program as ansible_tool
 from fleetrecover.records.journal import read_events, read_past_runs
+from fleetrecover.snapshots.listing import resolve_local_file
 from fleetrecover.util import documents, files
 
 HOST = '[[hosts]]\nname = "a"\naddress = "127.0.0.1"\n'
@@ -149,6 +150,12 @@ def test_a_data_directory_that_may_not_be_entered_is_not_called_empty(run, tmp_p
 def test_journals_that_may_not_be_looked_at_are_not_called_absent(tmp_path):
     with pytest.raises(PermissionError):
         list(read_past_runs(tmp_path / "closed/state"))
+
+
+@pytest.mark.usefixtures("closed_directory")
+def test_a_snapshot_that_may_not_be_looked_at_is_not_taken_for_a_path_on_the_nodes(tmp_path):
+    with pytest.raises(PermissionError):
+        resolve_local_file(str(tmp_path / "closed/snapshot.zip"))
 
 
 @pytest.mark.long
