@@ -78,7 +78,7 @@ def await_unhealthy_members(
     return False
 
 
-def finish_run(driver: Driver, closing: Stage | None, left_out: LeftOut, last_survey: Survey) -> tuple[Failures, str]:
+def close_run(driver: Driver, closing: Stage | None, left_out: LeftOut, last_survey: Survey) -> tuple[Failures, str]:
     """Close a verified run on its nodes. Return the failures that leave it open, and the advice on missing schedules."""
     if closing is not None and (failures := driver.run_closing_stage(closing)):
         return failures, ""

@@ -61,7 +61,7 @@ from fleetrecover.flows.recovery.replan import Replanner, with_confirmed_choices
 from fleetrecover.flows.run_phases import (
     await_unhealthy_members,
     block_units_for_replanning,
-    finish_run,
+    close_run,
     verify_until_settled,
 )
 from fleetrecover.flows.salvage import assemble_database_and_wal
@@ -482,7 +482,7 @@ class RecoveryRun:
         schedules = ""
         if outcome == "recovered":
             closing = plan.closing and _closing_stage_with_proof(plan.closing, proof)
-            failures, schedules = finish_run(driver, closing, self._left_out, latest_survey)
+            failures, schedules = close_run(driver, closing, self._left_out, latest_survey)
             self.failures.update(failures)
             if failures:
                 outcome = "partial"

@@ -53,7 +53,7 @@ from fleetrecover.flows.rke_sources import find_state_with_trusted_ca, write_sta
 from fleetrecover.flows.run_phases import (
     await_unhealthy_members,
     block_units_for_replanning,
-    finish_run,
+    close_run,
     verify_until_settled,
 )
 from fleetrecover.flows.session import RunHandle, generate_run_id
@@ -231,7 +231,7 @@ class RestoreRun:
         verified_at = self.env.clock()
         schedules = ""
         if verification.ok and not self.failures:
-            failures, schedules = finish_run(driver, plan.closing, self._left_out, latest_survey)
+            failures, schedules = close_run(driver, plan.closing, self._left_out, latest_survey)
             self.failures.update(failures)
         closed = verification.ok and not self.failures
         writable = driver.moments.get("writable")
