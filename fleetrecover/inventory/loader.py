@@ -482,17 +482,15 @@ def _correct_syntax_advice(key: str, wanted: Any) -> str:
 
 
 def _describe_syntax_error(error: tomllib.TOMLDecodeError, text: str) -> str:
-    """Return `line 3: message`, and the line itself; Python 3.11 has the place in the message only."""
-    match = re.search(r"\(at line (\d+), column (\d+)\)$", str(error))
-    if match is None:
-        return _("line {count}: the file ends too early: {error}", count=text.count(chr(10)) + 1, error=error)
-    line = int(match[1])
-    written = text.split("\n")[line - 1]
+    """Return `line 3: message`, and the line itself."""
+    if error.pos >= len(error.doc):
+        return _("line {count}: the file ends too early: {error}", count=error.lineno, error=error)
+    written = text.split("\n")[error.lineno - 1]
     shown = written.strip()[:200]
     return _(
         "line {line}: {error}: {shown}{hidden}",
-        line=line,
-        error=str(error)[: match.start()].strip(),
+        line=error.lineno,
+        error=error.msg,
         shown=shown,
         hidden=_invisible_char_note(written),
     )
