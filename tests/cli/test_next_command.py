@@ -292,7 +292,7 @@ def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_r
     left = "Left to do: start n2."
     advice = join_paragraphs([undelete_from_backup_advice(replace(LOST, backup="/k/original")), left])
     losses = replace(LOST.summarize_losses("n1"), backed_up=("n3",))
-    repair = RecoveryReport(FIRST_RUN, "recovered", Remedy.REPAIR, None, 1, 1, None, None, None, exit_code=10)
+    repair = RecoveryReport(FIRST_RUN, "recovered", Remedy.REPAIR, None, 1, 1, None, exit_code=10)
     repair = replace(repair, next_steps=as_advice(advice), after_undelete=as_advice(left), losses=losses)
 
     def undelete(env, options):

@@ -106,7 +106,9 @@ def _proof() -> DrillResult:
     """A drill that went well."""
     checks = (CheckResult("same content", True, "hash 5eed at revision 2043 on all 3"),)
     judged = Verification(checks, ("etcd1", "etcd2", "etcd3"), 2043, hash_equal=True)
-    report = RecoveryReport(RUN, "recovered", Remedy.RESET, None, 2040, 2043, judged, 4.2, 12.8)
+    report = RecoveryReport(
+        RUN, "recovered", Remedy.RESET, None, 2040, 2043, judged, seconds_to_writable=4.2, seconds_to_whole=12.8
+    )
     return DrillResult(3, "3.4.23", ("etcd2", "etcd3"), 2024, 2024, 0, True, report)
 
 

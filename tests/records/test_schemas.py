@@ -82,7 +82,19 @@ def test_recover_and_verify_json_matches_the_schemas() -> None:
     verification = Verification((CheckResult("all voters", True, "3"),), ("a",), 7, True)
     outcomes = (StepResult("Fence", "a", 0.1, "stopped", None), StepResult("Fence", "b", 0.1, "", Refused("no")))
     for told in (verification, None):
-        report = RecoveryReport("r1", "recovered", Remedy.RESET, None, 7, 8, told, 1.5, 2.5, outcomes, {"c": "away"})
+        report = RecoveryReport(
+            "r1",
+            "recovered",
+            Remedy.RESET,
+            None,
+            7,
+            8,
+            told,
+            outcomes=outcomes,
+            left_out={"c": "away"},
+            seconds_to_writable=1.5,
+            seconds_to_whole=2.5,
+        )
         check("recover", shown(report_document(report)))
     rest = {"cluster": "prod", "verdict": Verdict.HEALTHY.value, "missing": [], "next": "Nothing to do."}
     check("verify", shown(verification_document(verification) | rest))
@@ -176,7 +188,9 @@ def test_each_commands_json_on_mock_hosts_matches_its_schema(name: str) -> None:
 
 
 def test_drill_lab_and_check_all_json_matches_the_schemas() -> None:
-    report = RecoveryReport("r1", "recovered", Remedy.RESET, None, 7, 8, None, 1.5, 2.5, ())
+    report = RecoveryReport(
+        "r1", "recovered", Remedy.RESET, None, 7, 8, None, seconds_to_writable=1.5, seconds_to_whole=2.5
+    )
     check("drill", shown(DrillResult(3, "3.4.23", ("etcd1",), 9, 9, 0, True, report).document))
     for seconds in (None, 3.0):
         check("score", shown(Score(7, "x", seconds, 9, 8, 0, ((20, "recover"),), ("members: 2",)).document))

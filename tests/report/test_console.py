@@ -251,7 +251,18 @@ def test_every_failed_check_says_what_to_type_and_no_advice_is_repeated() -> Non
 
 def report(*steps: str) -> RecoveryReport:
     outcomes = tuple(StepResult(step, "n1", 0.1) for step in steps)
-    return RecoveryReport(RUN, "recovered", Remedy.START, None, 5, 5, verification(), 1.0, 2.0, outcomes)
+    return RecoveryReport(
+        RUN,
+        "recovered",
+        Remedy.START,
+        None,
+        5,
+        5,
+        verification(),
+        outcomes=outcomes,
+        seconds_to_writable=1.0,
+        seconds_to_whole=2.0,
+    )
 
 
 def test_clean_is_suggested_only_if_there_are_backups() -> None:

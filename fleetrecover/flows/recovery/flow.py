@@ -315,8 +315,6 @@ def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: 
         revision_before=revision,
         revision_after=revision,
         verification=None,
-        seconds_to_writable=None,
-        seconds_to_whole=None,
     )
 
 

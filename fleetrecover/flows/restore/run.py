@@ -1,7 +1,7 @@
 """Apply a confirmed restore plan, and verify the result."""
 
 import json
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import nullcontext
 from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
@@ -57,10 +57,9 @@ from fleetrecover.flows.run_phases import (
     verify_until_settled,
 )
 from fleetrecover.flows.session import RunHandle, generate_run_id
-from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.model import Transport
-from fleetrecover.next_steps import NO_ADVICE, Advice, as_advice
+from fleetrecover.next_steps import Advice, as_advice
 from fleetrecover.planning.failed_hosts import (
     Failures,
     Guard,
@@ -76,7 +75,7 @@ from fleetrecover.planning.failed_hosts import (
 from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.units import TOUCHING
-from fleetrecover.records.results import StepResult
+from fleetrecover.records.results import RunResult, StepResult
 from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_restore
 from fleetrecover.survey.collect import take_survey
@@ -86,30 +85,15 @@ from fleetrecover.survey.verify import verify_cluster
 
 
 @dataclass(frozen=True)
-class RestoreReport:
-    """The result of a restore. Seconds count from the confirmation, and `trial` is the proof of the trial boot."""
+class RestoreReport(RunResult):
+    """The result of a restore. `trial` is the proof of the trial boot."""
 
-    run: str
-    outcome: str
     plan: RestorePlan
     trial: Proof | None
     etcd_verification: Verification
-    seconds_to_writable: float | None
-    seconds_to_whole: float
-    outcomes: tuple[StepResult, ...] = ()
-    failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)
-    losses: Losses | None = None
-    kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
-    next_steps: Advice = NO_ADVICE  # what is left to do
     _: KW_ONLY
-    guard: str = ""  # why it did not continue without the hosts in `failures`
+    kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
     lacks_members: bool = False  # `next_steps` says how to bring them back
-    cleaning: str = CLEAN_FINISHED  # as in `RecoveryReport`
-
-    @property
-    def next(self) -> str:
-        """The text of `next_steps`."""
-        return self.next_steps.text
 
     @property
     def verification(self) -> Verification:
