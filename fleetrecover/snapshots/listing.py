@@ -35,7 +35,6 @@ from fleetrecover.snapshots.transfer import Progress, ignore_progress
 from fleetrecover.snapshots.verified import VerifiedSnapshots
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util.files import is_file
 from fleetrecover.util.parsing import clamp_timestamp
 
 
@@ -220,7 +219,7 @@ def has_readable_wal(survey: Survey) -> bool:
 def resolve_local_file(name_or_path: str) -> Path | None:
     """Return the local file that `name_or_path` names; None if there is none, in which case it names a snapshot on the nodes."""
     path = Path(os.path.expanduser(name_or_path))  # noqa: PTH111  # raises nothing for a home of nobody
-    return path if is_file(path) else None
+    return path if path.is_file() else None  # also None if this account may not look, as for a node's /root/monday.zip
 
 
 def snapshot_name_from_path(catalogue: Catalogue, name_or_path: str, directory: str) -> str:

@@ -153,9 +153,8 @@ def test_journals_that_may_not_be_looked_at_are_not_called_absent(tmp_path):
 
 
 @pytest.mark.usefixtures("closed_directory")
-def test_a_snapshot_that_may_not_be_looked_at_is_not_taken_for_a_path_on_the_nodes(tmp_path):
-    with pytest.raises(PermissionError):
-        resolve_local_file(str(tmp_path / "closed/snapshot.zip"))
+def test_a_snapshot_that_may_not_be_looked_at_is_taken_for_a_path_on_the_nodes(tmp_path):
+    assert resolve_local_file(str(tmp_path / "closed/snapshot.zip")) is None
 
 
 @pytest.mark.long
