@@ -13,7 +13,7 @@ from fleetrecover.commands.pod_scripts import (
     KUBELET_UNIT,
     STATIC_CONTAINERS,
 )
-from fleetrecover.commands.shell import quote
+from fleetrecover.commands.shell import load_node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
@@ -79,11 +79,12 @@ static_ids {quote(name)}
 
 
 def will_kubelet_wait() -> Probe[bool]:
-    """Read whether a kubelet that is not on Docker runs beside the container of its API server."""
-    script = f"""{_FUNCTIONS}[ "$engine" != {DOCKER} ] && kubelet_runs && engine_responds || exit 0
+    """Read whether a kubelet that is not on Docker is connected to an API server, and runs beside the container of one."""
+    script = f"""{_FUNCTIONS}{KUBELET_CHANGE}{load_node_script("kubelet-connection.sh")}
+[ "$engine" != {DOCKER} ] && kubelet_runs && is_kubelet_connected && engine_responds || exit 0
 static_pids {API_SERVER}
 """
-    shown = f"find the running container of the static pod {API_SERVER}"
+    shown = f"find the kubelet's connection, and the running container of the static pod {API_SERVER}"
     command = Command("kubelet-waits", script, timeout=limits.LISTING, shown=shown, most=bounds.API_SERVER)
     return Probe(command, lambda result: bool(result.text.strip()))
 

@@ -3,6 +3,7 @@
 import json
 import shutil
 import signal
+import socket
 import subprocess
 from contextlib import ExitStack
 from dataclasses import replace
@@ -53,14 +54,15 @@ class Host:
         (self.root / file).parent.mkdir(parents=True, exist_ok=True)
         (self.root / file).write_text(text)
 
-    def spawn(self, *argv):
-        process = self.processes.enter_context(subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+    def spawn(self, *argv, **how):
+        process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, **how)
+        self.processes.enter_context(process)
         process.stdout.readline()  # it has been executed
         return process
 
-    def run_kubelet(self, *flags):
+    def run_kubelet(self, *flags, **how):
         root = self.root
-        process = self.spawn(root / "kubelet", "-c", "echo; read x", "--config", root / "custom.yaml", *flags)
+        process = self.spawn(root / "kubelet", "-c", "echo; read x", "--config", root / "custom.yaml", *flags, **how)
         self.write(
             "properties",
             f"MainPID={process.pid}\nFragmentPath={root}/kubelet.service\nDropInPaths={root}/vendor/10-kubeadm.conf\n"
@@ -122,6 +124,34 @@ def test_a_missing_file_counts_if_the_start_needs_it(host, file, counts):
     host.run_kubelet()
     (host.root / file).unlink()
     assert host.change == (f"{file} is missing" if counts else "")
+
+
+@pytest.mark.parametrize("can_bootstrap", [False, True])
+@pytest.mark.parametrize("file", ["kubelet.conf", "client.pem"])
+def test_a_missing_credential_counts_unless_the_kubelet_can_bootstrap(host, file, can_bootstrap):
+    host.write("kubelet.conf", f"    client-certificate: {host.root}/client.pem\n    client-key: relative.pem\n")
+    host.write("client.pem", "")
+    if can_bootstrap:
+        host.write("bootstrap.conf", "")
+    host.run_kubelet(f"--kubeconfig={host.root}/kubelet.conf", f"--bootstrap-kubeconfig={host.root}/bootstrap.conf")
+    host.write("newer", f"{host.root}/kubelet.conf\n{host.root}/client.pem\n")
+    assert host.change == ""
+    (host.root / file).unlink()
+    assert host.change == ("" if can_bootstrap else f"{file} is missing")
+
+
+@pytest.mark.parametrize("connection", ["its own", "another process's", "to another port", "closed"])
+def test_a_kubelet_will_wait_only_with_its_own_connection_to_the_api_server(host, connection):
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
+        port = server.getsockname()[1] + (connection == "to another port")
+        host.write("kubelet.conf", f"    server: https://api:{port}\n")
+        host.run_api_server()
+        own = [] if connection == "another process's" else [client.fileno()]
+        host.run_kubelet("--kubeconfig", host.root / "kubelet.conf", pass_fds=own)
+        if connection == "closed":
+            server.accept()[0].close()
+            assert client.recv(1) == b""
+        assert host.read(kubelet.will_kubelet_wait()) is (connection == "its own")
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,10 @@ SLOW_CTR = b"""#!/bin/sh
 case "$*" in *' run '*container.name=etcd*) sleep 8 ;; esac
 exec ctr.real "$@"
 """
+CONNECTS = b"""import socket
+server = socket.create_server(("127.0.0.1", 443))
+client = socket.create_connection(("127.0.0.1", 443))
+"""
 
 
 @pytest.fixture
@@ -68,6 +72,13 @@ def api_servers(lab, host):
 def slow_down_etcd(lab, host):
     ctr = lab.shell(host, 'ctr=$(command -v ctr); mv "$ctr" "$ctr.real"; echo "$ctr"').strip()
     lab.write(host, ctr, SLOW_CTR, "755")
+
+
+def connect_kubelet(lab, host):
+    """Make the mock hold a connection to port 443, which is the API server's if no kubeconfig names another."""
+    path = "/usr/local/lib/lab-kubelet/kubelet.py"
+    lab.write(host, path, CONNECTS + lab.shell(host, f"cat {path}").encode())
+    lab.shell(host, "systemctl restart kubelet")
 
 
 def break_next_kubelet(lab, host):
@@ -127,11 +138,14 @@ def test_a_lost_kubelet_is_the_cause_of_a_restore_without_quorum(kubeadm):
     assert ran.code == 21 and "etcd keeps exiting" not in screen and "systemctl start kubelet" in screen
 
 
-@pytest.mark.parametrize("has_changed", [False, True])
-def test_a_rebuild_restarts_an_unchanged_kubelet_before_it_starts_etcd(kubeadm, tmp_path, has_changed):
+@pytest.mark.parametrize("state", ["waits", "has changed", "has no connection"])
+def test_a_rebuild_restarts_only_an_unchanged_kubelet_that_will_wait_before_it_starts_etcd(kubeadm, tmp_path, state):
     lab, tool = kubeadm(3)
     lab.client().fill("/k/", 50)
-    if has_changed:
+    if state != "has no connection":
+        connect_kubelet(lab, "etcd1")
+    if state == "has changed":
+        wait_until(lambda: int(lab.shell("etcd1", f"ps -o etimes= -p $({KUBELET_PID})")) > 2, "the kubelet to age")
         lab.write("etcd1", "/etc/systemd/system/kubelet.service.d/new.conf", b"[Service]\nEnvironment=A=1\n")
     for host in ("etcd2", "etcd3"):
         lab.shell(host, "systemctl stop kubelet")
@@ -142,7 +156,7 @@ def test_a_rebuild_restarts_an_unchanged_kubelet_before_it_starts_etcd(kubeadm, 
     ran = tool.run("recover", "--yes", lab.name, timeout=900)
     print(ran.err, ran.out)
     assert ran.code == 0 and lab.client().count("/k/") == 50 and "earlier fleetrecover command" not in ran.err
-    assert (lab.shell("etcd1", KUBELET_PID) == kubelet) is has_changed
+    assert (lab.shell("etcd1", KUBELET_PID) != kubelet) is (state == "waits")
     entries = map(json.loads, max((tmp_path / "state").rglob("r*.jsonl")).read_text().splitlines())
     names = [entry["name"] for entry in entries if entry["event"] in ("stage", "command")]
-    assert names[: names.index("start")].count("restart-kubelet") == (0 if has_changed else 1)
+    assert names[: names.index("start")].count("restart-kubelet") == (1 if state == "waits" else 0)

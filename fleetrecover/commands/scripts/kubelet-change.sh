@@ -17,6 +17,12 @@ optional_kubelet_files() {
   printf '%s\n' $FR_SETTINGS
   for directory in $FR_DROP_IN_DIRS $config_dir; do printf '%s\n' "$directory"/*.conf "$directory"; done
 }
+kubeconfig_values() { sed -n "s/^ *$1: *//p" "$(kubelet_flag kubeconfig)" 2>/dev/null | tr -d "\"'"; }
+# These files change with each rotation of the certificate. Without them, a kubelet starts only if it can bootstrap again.
+kubelet_credentials() {
+  [ ! -e "$(kubelet_flag bootstrap-kubeconfig)" ] || return 0
+  { kubelet_flag kubeconfig; kubeconfig_values client-certificate; kubeconfig_values client-key; } | sed -n '/^\//p'
+}
 # A package and `cp -p` keep a file's old modification time, so this reads the time of the inode, and that of a link too.
 is_newer_than_kubelet() {
   [ -e "$1" ] && { [ "$(stat -c %Z "$1")" -gt "$started" ] || [ "$(stat -L -c %Z "$1")" -gt "$started" ]; }
@@ -42,7 +48,9 @@ list_kubelet_changes() {
   case $config in '' | /*) ;; *) config=$kubelet/cwd/$config ;; esac
   # Both parts of the start time are rounded down. Without the extra second, files written just before it would be newer.
   started=$(($(sed -n 's/^btime //p' /proc/stat) + $(start_ticks "$kubelet") / 100 + 1))
-  required_kubelet_files | while read -r file; do [ -z "$file" ] || [ -e "$file" ] || echo "missing $file"; done
+  { required_kubelet_files; kubelet_credentials; } | while read -r file; do
+    [ -z "$file" ] || [ -e "$file" ] || echo "missing $file"
+  done
   { required_kubelet_files; optional_kubelet_files; } | while read -r file; do
     if is_newer_than_kubelet "$file"; then echo "newer $file"; fi
   done

@@ -260,7 +260,7 @@ static_ids kube-apiserver
 
 === kubelet_waits
 kubelet-waits: at most 40.0 s, 65536 bytes, exit codes 0
-shown: find the running container of the static pod kube-apiserver
+shown: find the kubelet's connection, and the running container of the static pod kube-apiserver
 manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
 manifests=${manifests:-/etc/kubernetes/manifests}
 manifests=${manifests%/}
@@ -288,7 +288,11 @@ FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==et
 FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
 … static-containers.sh
-[ "$engine" != Docker ] && kubelet_runs && engine_responds || exit 0
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_DROP_IN_DIRS='/etc/systemd/system/kubelet.service.d /run/systemd/system/kubelet.service.d /usr/lib/systemd/system/kubelet.service.d'
+… kubelet-change.sh
+… kubelet-connection.sh
+
+[ "$engine" != Docker ] && kubelet_runs && is_kubelet_connected && engine_responds || exit 0
 static_pids kube-apiserver
 
 === restart_kubelet
