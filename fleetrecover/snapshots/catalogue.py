@@ -2,9 +2,9 @@
 
 import difflib
 import re
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import KW_ONLY, dataclass
-from datetime import UTC, datetime, timedelta, timezone
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import KW_ONLY, dataclass, field, replace
+from datetime import UTC, date, datetime, timedelta, timezone
 from enum import Enum, StrEnum, auto
 from functools import lru_cache
 
@@ -54,6 +54,8 @@ _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
 _FURTHEST_EAST = timedelta(hours=14)
+_COPYING = 1800
+"""The seconds within which several files count as copied at once."""
 AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -106,6 +108,7 @@ class SnapshotCopy:
     _: KW_ONLY
     is_snapshot: bool = True  # False if it was opened, and shows no sign of a database
     is_kept: bool = False  # it is a link or copy that a run has made, see kept.py
+    has_fixed_date: bool = field(default=False, compare=False)  # see `mark_fixed_dates`
 
     @property
     def location(self) -> str:
@@ -328,22 +331,39 @@ def is_series_of_one_cluster(name: str) -> bool:
 def find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[SnapshotCopy]:
     """Return the files that are older than another one, however recently they were copied.
 
-    If two names differ only in their dates, a job has written those dates, so they are not a fixed part of the name.
+    A name's date counts against every other file. A fixed date counts only against names that
+    differ in nothing but the date, because a job has written those dates.
     """
-    east = _FURTHEST_EAST.total_seconds()
+    # A time in the future is a wrong clock's.
+    past = [file for file in files if file.mtime <= now.timestamp() + CLOCK_SKEW]
     jobs: dict[str, list[tuple[SnapshotCopy, _NamedTime]]] = {}
-    for file in files:
+    for file in past:
         named = _read_name(file.name)
-        # A date after the file's own time is not the snapshot's, and a time in the future is a wrong clock's.
-        if named is not None and named.start.timestamp() - east <= file.mtime <= now.timestamp() + CLOCK_SKEW:
+        # A date after the file's own time is not the snapshot's.
+        if named is not None and (named.start - _FURTHEST_EAST).timestamp() <= file.mtime:
             job = (_TIME if _TIME.search(file.name) else _SHORT_TIME).sub("*", file.name, count=1)
             jobs.setdefault(job, []).append((file, named))
+    latest = max((min(file.time.timestamp(), file.mtime) for file in past), default=0)
     superseded: set[SnapshotCopy] = set()
     for dated in jobs.values():
-        last = max(named.start for __, named in dated)
-        # Closer times may come from hosts in different time zones.
-        superseded.update(file for file, named in dated if last - named.start > named.span + _FURTHEST_EAST)
+        last = max(named.start.timestamp() for __, named in dated)
+        for file, named in dated:
+            # Closer times may come from hosts in different time zones.
+            end = (named.start + named.span + _FURTHEST_EAST).timestamp()
+            if end < last or (end < latest and not file.has_fixed_date):
+                superseded.add(file)
     return superseded
+
+
+def mark_fixed_dates(files: Collection[SnapshotCopy]) -> list[SnapshotCopy]:
+    """Set `has_fixed_date` where a job writes a date after its day: it is in several names that were not copied at once."""
+    written: dict[date, dict[str, float]] = {}
+    for file in files:
+        named = _read_name(file.name)
+        if named is not None and file.mtime > (named.start + _DAY).timestamp():
+            written.setdefault(named.start.date(), {}).setdefault(file.name, file.mtime)
+    fixed = {name for day in written.values() if max(day.values()) - min(day.values()) > _COPYING for name in day}
+    return [replace(file, has_fixed_date=True) if file.name in fixed else file for file in files]
 
 
 def find_newest_in_order(
@@ -402,7 +422,7 @@ def make_catalogue(
 ) -> Catalogue:
     """Group files by content, sort by time and work out each row's loss. Without `now`, future times are accepted."""
     groups: dict[object, list[SnapshotCopy]] = {}
-    for number, file in enumerate(files):
+    for number, file in enumerate(mark_fixed_dates(list(files))):
         key = (file.identity, file.state) if file.identity else number
         groups.setdefault(key, []).append(file)
     now = now or _END_OF_TIME

@@ -1,6 +1,7 @@
 """Decide which snapshots are the newest, and open no more files than that takes."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import replace
 from datetime import datetime
 from functools import cache
 from itertools import chain
@@ -12,6 +13,7 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotState,
     age_sort_key,
     find_superseded_files,
+    mark_fixed_dates,
     series_of_name,
 )
 
@@ -38,7 +40,8 @@ def open_newest_snapshots(
     Damaged snapshots are yielded too. A file without a database is yielded only if it is named like a usable snapshot,
     for then its job has failed. Any other, such as a checksum or a log, is skipped.
     """
-    open_once = cache(open_file)
+    files = mark_fixed_dates(files)  # only the whole listing shows them
+    open_once = cache(lambda file: replace(open_file(file), has_fixed_date=file.has_fixed_date))
     yielded: set[SnapshotCopy] = set()
     for order in orders:
         ranked = sort_newest_first(files, now, order)
