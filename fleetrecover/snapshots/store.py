@@ -459,6 +459,8 @@ class HostStore:
                 row = replace(row, kind=archive.identify_archive_kind(head, file.size, file.name))
             if not self.inspects:
                 return replace(row, state=SnapshotState.NOT_READ)
+            if (content := self._recall_archive(reader, file)) is not None:
+                return with_content(row, content)
             if (db := self._peek(reader, file)) is not None:
                 peeked = replace(row, revision=db.revision, members=db.members)
                 if self.assumes_intact:
@@ -475,6 +477,14 @@ class HostStore:
             return with_content(row, inspect_bare_snapshot(reader, file, kind))
         except FormatError as error:
             return replace(row, reason=error.reason, is_snapshot=not isinstance(error, archive.NoDatabase))
+
+    def _recall_archive(self, reader: NodeReader, file: commands.SnapshotFile) -> Content | None:
+        """Return the contents of an archive that was verified and has not changed. Its checksum costs less than a peek."""
+        known = self.verified.find(self._place, file.path)
+        if known is None or not known.content.kind.needs_extraction:
+            return None
+        sha256 = reader.read(commands.hash_snapshot_file(file.path, file.size, checksum=False)).body
+        return known.content if sha256 == known.version else None
 
     def _peek(self, reader: NodeReader, file: commands.SnapshotFile) -> DbFacts | None:
         """Return a file's facts without verifying it; None if they are unknown, or the file is verified anyway."""

@@ -31,7 +31,7 @@ _Key = tuple[str, str]
 
 
 @dataclass(frozen=True)
-class _IntactFile:
+class IntactFile:
     place: str
     path: str
     version: str
@@ -42,7 +42,7 @@ class _IntactFile:
 class VerifiedSnapshots:
     """The intact files of one cluster. Thread-safe."""
 
-    _files: dict[_Key, _IntactFile] = field(default_factory=dict)
+    _files: dict[_Key, IntactFile] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     @classmethod
@@ -60,16 +60,19 @@ class VerifiedSnapshots:
             added = {key: file for key, file in _load_files(path).items() if key not in before}
             _store_files(path, added | after)
 
+    def find(self, place: str, path: str) -> IntactFile | None:
+        with self._lock:
+            return self._files.get((place, path))
+
     def get_or_read(self, place: str, path: str, version: str, read: ReadContent) -> Content | FormatError:
         """Return a file's contents. `read` is called unless this version was found intact before."""
-        with self._lock:
-            known = self._files.get((place, path))
+        known = self.find(place, path)
         if known is not None and known.version == version:
             return known.content
         content = read()
         if isinstance(content, Content) and content.state is SnapshotState.WHOLE:
             with self._lock:
-                self._files[place, path] = _IntactFile(place, path, version, content)
+                self._files[place, path] = IntactFile(place, path, version, content)
         return content
 
     def forget_missing(self, place: str, paths: Collection[str]) -> None:
@@ -78,19 +81,19 @@ class VerifiedSnapshots:
             self._files = {key: file for key, file in self._files.items() if file.place != place or file.path in paths}
 
 
-def _load_files(path: Path) -> dict[_Key, _IntactFile]:
+def _load_files(path: Path) -> dict[_Key, IntactFile]:
     try:
         document = load_json(read_bytes(path, bounds.JSON), str(path))
         if not isinstance(document, dict):
             return {}
         stored = restore_messages(document.get("files"), document.get("templates"))
-        files = decode_json_value(stored, tuple[_IntactFile, ...], path.name)
+        files = decode_json_value(stored, tuple[IntactFile, ...], path.name)
     except OSError, FormatError, Malformed:
         return {}
     return {(file.place, file.path): file for file in files}
 
 
-def _store_files(path: Path, files: dict[_Key, _IntactFile]) -> None:
+def _store_files(path: Path, files: dict[_Key, IntactFile]) -> None:
     stored = encode_json_value(tuple(files[key] for key in sorted(files)))
     with suppress(OSError, InputError):
         create_cluster_directory(path.parent)

@@ -68,6 +68,23 @@ def test_a_file_whose_checksum_has_changed_is_read_again_every_time(desk):
         assert (files["a.zip"].state, opened) == (SnapshotState.DAMAGED, 1)
 
 
+@pytest.mark.parametrize("hurry", [{"above": 9}, {"assumes_intact": True}], ids=["recover", "restore"])
+def test_a_verified_zip_is_not_unpacked_for_its_revision_unless_it_has_changed(desk, hurry):
+    def write_and_list(revision, **options):
+        (desk.directory / "z.zip").write_bytes(zips[revision])
+        transport = LocalTransport()
+        [row] = list_snapshots(desk.fleet, transport, only="z.zip", **options).rows
+        return row.first_copy.revision, [
+            name for name in transport.names if name in ("snapshot-peek", "snapshot-facts")
+        ]
+
+    zips = {revision: zip_of(("/backup/z", snapshot(revision - 1))) for revision in (4, 5)}
+    assert write_and_list(4, **hurry) == (4, ["snapshot-peek"])
+    write_and_list(4)
+    assert write_and_list(4, **hurry) == (4, [])
+    assert write_and_list(5, **hurry) == (5, ["snapshot-peek"])
+
+
 def test_only_the_entry_of_a_deleted_file_is_dropped(desk):
     desk.list()
     (desk.directory / "b.zip").unlink()
