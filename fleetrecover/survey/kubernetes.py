@@ -16,7 +16,7 @@ from fleetrecover.commands.evidence import probe_tcp_ports
 from fleetrecover.commands.kubernetes import ApiServer, query_api_server
 from fleetrecover.diagnosis.kubernetes import LOOPBACK, ControlPlane
 from fleetrecover.errors import RemoteError
-from fleetrecover.facts import Launcher, NodeFacts, PodSetup, Survey
+from fleetrecover.facts import Launcher, NodeFacts, PodSetup, Role, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.remote import probe_hosts
@@ -127,7 +127,8 @@ def collect_pod_setups(survey: Survey, transport: Transport) -> Survey:
     hosts = [
         node.host
         for node in survey.nodes
-        if node.pod_setup is None and any(each.created_by_run for each in node.containers)
+        if node.pod_setup is None
+        and any(each.created_by_run and each.created_for_role is not Role.ISOLATED for each in node.containers)
     ]
     if not hosts:
         return survey

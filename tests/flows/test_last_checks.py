@@ -7,7 +7,7 @@ import pytest
 
 from fleetrecover.cluster.certificates import ca_key_fingerprints
 from fleetrecover.endings.run_advice import CLEAN_FINISHED
-from fleetrecover.facts import RUN_LABEL, Certificate, PodSetup
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Certificate, PodSetup, Role
 from fleetrecover.flows.rke_sources import find_state_with_trusted_ca, write_state_zip
 from fleetrecover.lab import pki
 from fleetrecover.snapshots.archive import Attachments
@@ -58,6 +58,7 @@ def test_the_saved_state_is_private(tmp_path):
 
 
 def test_a_resumed_restore_still_sees_that_its_hosts_are_no_nodes():
-    hosts = survey(node(1, containers=(container(labels={RUN_LABEL: "r1"}),)), node(2))
+    trial = container(labels={RUN_LABEL: "r1", ROLE_LABEL: Role.ISOLATED.value})
+    hosts = survey(node(1, containers=(container(labels={RUN_LABEL: "r1"}),)), node(2, containers=(container(), trial)))
     seen = collect_pod_setups(hosts, FakeTransport({name: {"pod-setup": "not-a-node"} for name in ("etcd1", "etcd2")}))
     assert [each.pod_setup for each in seen.nodes] == [PodSetup.NOT_A_NODE, None]
