@@ -22,7 +22,7 @@ SLOW_CTR = b"""#!/bin/sh
 case "$*" in *' run '*container.name=etcd*) sleep 8 ;; esac
 exec ctr.real "$@"
 """
-CONNECTS = b"""import socket
+CONNECTS = """import socket
 server = socket.create_server(("127.0.0.1", 443))
 client = socket.create_connection(("127.0.0.1", 443))
 """
@@ -77,7 +77,7 @@ def slow_down_etcd(lab, host):
 def connect_kubelet(lab, host):
     """Make the mock hold a connection to port 443, which is the API server's if no kubeconfig names another."""
     path = "/usr/local/lib/lab-kubelet/kubelet.py"
-    lab.write(host, path, CONNECTS + lab.shell(host, f"cat {path}").encode())
+    lab.write(host, path, lab.shell(host, f"cat {path}").replace("if __name__", CONNECTS + "if __name__").encode())
     lab.shell(host, "systemctl restart kubelet")
 
 
