@@ -7,6 +7,7 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import UTC, date, datetime, timedelta, timezone
 from enum import Enum, StrEnum, auto
 from functools import lru_cache
+from itertools import pairwise
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.bumps import count_revisions_since
@@ -356,14 +357,21 @@ def find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[S
 
 
 def mark_fixed_dates(files: Collection[SnapshotCopy]) -> list[SnapshotCopy]:
-    """Set `has_fixed_date` where a job writes a date after its day: it is in several names that were not copied at once."""
+    """Set `has_fixed_date` where a job writes a date after its day: three hand-made names got it at different times.
+
+    Two such files can be an operator's attempts at a restore.
+    """
     written: dict[date, dict[str, float]] = {}
     for file in files:
         named = _read_name(file.name)
-        if named is not None and file.mtime > (named.start + _DAY).timestamp():
+        if named is not None and not _has_exact_time(file.name) and file.mtime > (named.start + _DAY).timestamp():
             written.setdefault(named.start.date(), {}).setdefault(file.name, file.mtime)
-    fixed = {name for day in written.values() if max(day.values()) - min(day.values()) > _COPYING for name in day}
+    fixed = {name for day in written.values() if _count_occasions(day.values()) >= 3 for name in day}
     return [replace(file, has_fixed_date=True) if file.name in fixed else file for file in files]
+
+
+def _count_occasions(times: Iterable[float]) -> int:
+    return 1 + sum(later - earlier > _COPYING for earlier, later in pairwise(sorted(times)))
 
 
 def find_newest_in_order(

@@ -130,14 +130,17 @@ def test_a_missing_file_counts_if_the_start_needs_it(host, file, counts):
 @pytest.mark.parametrize("file", ["kubelet.conf", "client.pem"])
 def test_a_missing_credential_counts_unless_the_kubelet_can_bootstrap(host, file, can_bootstrap):
     host.write("kubelet.conf", f"    client-certificate: {host.root}/client.pem\n    client-key: relative.pem\n")
-    host.write("client.pem", "")
+    host.write("client.pem", "a certificate")
     if can_bootstrap:
         host.write("bootstrap.conf", "")
     host.run_kubelet(f"--kubeconfig={host.root}/kubelet.conf", f"--bootstrap-kubeconfig={host.root}/bootstrap.conf")
     host.write("newer", f"{host.root}/kubelet.conf\n{host.root}/client.pem\n")
     assert host.change == ""
+    expected = "" if can_bootstrap else f"{file} is missing"
+    host.write(file, "")
+    assert host.change == expected
     (host.root / file).unlink()
-    assert host.change == ("" if can_bootstrap else f"{file} is missing")
+    assert host.change == expected
 
 
 @pytest.mark.parametrize("connection", ["its own", "another process's", "to another port", "closed"])

@@ -99,13 +99,21 @@ def test_a_higher_revision_does_not_count_unless_a_witness_calls_it_the_newest()
 
 @pytest.mark.parametrize("today", ["fleetrecover-m_2027-01-19T02:00:00Z.zip", "etcd-20270119.db", "snapshot.db"])
 @pytest.mark.parametrize(
-    ("other", "is_fixed"), [(None, False), ("01T12:00", False), ("19T11:45", False), ("19T11:00", True)]
+    ("others", "is_fixed"),
+    [
+        ({}, False),
+        ({"b-20270101.db": "19T11:00"}, False),
+        ({"b-20270101.db": "19T11:00", "c-20270101.db": "01T12:00"}, False),
+        ({"b-20270101.db": "19T11:00", "c-20270101.db": "19T10:45"}, False),
+        ({"b-20270101.db": "19T11:00", "2027-01-01T02:00:00Z_etcd.zip": "19T10:00"}, False),
+        ({"b-20270101.db": "19T11:00", "c-20270101.db": "19T10:00"}, True),
+    ],
 )
-def test_an_old_date_counts_unless_a_job_keeps_writing_it(today, other, is_fixed):
+def test_an_old_date_counts_unless_a_job_keeps_writing_it(today, others, is_fixed):
     """A snapshot from before a rebuild has a higher revision too, and its copy has today's time."""
     dated, current = file("a-20270101.db", "19T12:00", revision=900), file(today, "19T02:00", revision=5)
-    others = [file("b-20270101.db", other, revision=800)] if other else []
-    catalogue = make_catalogue([dated, current, *others], now=at("20T00:00"))
+    siblings = [file(name, written, revision=800) for name, written in others.items()]
+    catalogue = make_catalogue([dated, current, *siblings], now=at("20T00:00"))
     assert select_snapshot(catalogue, "latest").first_copy == (dated if is_fixed else current)
 
 

@@ -43,6 +43,7 @@ def test_a_file_just_written_is_the_latest_if_it_has_the_higher_revision(hours_i
 
 
 # Each file is a name, the hours since it was written, and a revision.
+EARLIER = [("k8s-20240115-Thu.db", 49, 50), ("k8s-20240115-Wed.db", 73, 40)]
 COPIED_BACK = {
     "from before a rebuild": ([("etcd-20260125-020000.db", 0, 9000), ("etcd-20260228-020000.db", 22, 500)], 500),
     "of another job": ([("upgrade-20260125.db", 0, 9000), ("2026-02-28T19:00:00Z_etcd", 5, 500)], 500),
@@ -53,11 +54,11 @@ COPIED_BACK = {
     ),
     "no copy: another time zone": ([("etcd-20260228-190000.db", 5, 100), ("etcd-20260228-140000.db", 2, 200)], 200),
     "no copy: a cluster's date": (
-        [("k8s-20240115-Sat.db", 1, 200), ("k8s-20240115-Thu.db", 49, 50), ("k8s-20250301-Fri.db", 25, 100)],
+        [("k8s-20240115-Sat.db", 1, 200), *EARLIER, ("k8s-20250301-Fri.db", 25, 100)],
         200,
     ),
     "no copy: a date after its file": (
-        [("k8s-20240115.db", 1, 200), ("k8s-20240115-old.db", 25, 150), ("k8s-20260220.db", 900, 100)],
+        [("k8s-20240115.db", 1, 200), *EARLIER, ("k8s-20260220.db", 900, 100)],
         200,
     ),
     "no copy: a wrong clock": ([("etcd-20260228-140000.db", 1, 200), ("etcd-20990101-000000.db", -640_000, 100)], 200),

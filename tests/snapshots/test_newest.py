@@ -76,7 +76,7 @@ WEEK = [f"k8s-20240115-{day}.db" for day in ("Tue", "Wed", "Thu", "Fri")]
         pytest.param(WEEK, id="weekdays"),
         pytest.param(["before-upgrade.db", *WEEK], id="beside a name without a date"),
         pytest.param([f"k8s-20240115-00{count}.db" for count in range(57, 62)], id="counter"),
-        pytest.param(["a.db", "b.db", *["k8s-20240115-etcd-%Y%m%d%H%M%S.db"] * 2], id="two dates"),
+        pytest.param(["a.db", "b.db", *["k8s-20240115-etcd-%Y%m%d%H%M%S.db"] * 3], id="two dates"),
     ],
 )
 def test_a_fixed_date_in_the_names_hides_the_latest_from_no_command(cluster, names):

@@ -48,9 +48,8 @@ list_kubelet_changes() {
   case $config in '' | /*) ;; *) config=$kubelet/cwd/$config ;; esac
   # Both parts of the start time are rounded down. Without the extra second, files written just before it would be newer.
   started=$(($(sed -n 's/^btime //p' /proc/stat) + $(start_ticks "$kubelet") / 100 + 1))
-  { required_kubelet_files; kubelet_credentials; } | while read -r file; do
-    [ -z "$file" ] || [ -e "$file" ] || echo "missing $file"
-  done
+  required_kubelet_files | while read -r file; do [ -z "$file" ] || [ -e "$file" ] || echo "missing $file"; done
+  kubelet_credentials | while read -r file; do [ -s "$file" ] || echo "missing $file"; done
   { required_kubelet_files; optional_kubelet_files; } | while read -r file; do
     if is_newer_than_kubelet "$file"; then echo "newer $file"; fi
   done
