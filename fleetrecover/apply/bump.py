@@ -11,8 +11,9 @@ Only copies are patched, and a resumed run makes an unfinished copy again from t
 """
 
 import posixpath
-from collections.abc import Callable
-from dataclasses import asdict, replace
+from collections.abc import Callable, Sequence
+from dataclasses import asdict, dataclass, replace
+from functools import cache
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
@@ -30,7 +31,7 @@ from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bump import plan_revision_bump
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Position
-from fleetrecover.etcd.pages import run_read_plan
+from fleetrecover.etcd.pages import ReadPages, run_read_plan
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
 from fleetrecover.survey.reader import NodeReader, first_database_probe, make_remote_page_reader, read_remote_db
@@ -154,12 +155,12 @@ def hash_keys_and_bump(driver: Driver, step: s.ResetInIsolation, boot: Callable[
     keys, proof = reader.read(ctl.count_keys()), query_revision_and_hash(reader, ctl, status, revision)
     if not keys or not proof.hash or proof.compact_revision != revision:
         return None
-    database, before = _stop_and_read_database(driver, step)
-    if before.revision != revision:
+    database = _stop_and_read_database(driver, step)
+    if database.facts.revision != revision:
         remove_run_instance(driver, step, step.container)
         boot()
         return None
-    _patch_database_revision(driver, step, "booted", database, before, step.bump)
+    _patch_database_revision(driver, step, "booted", database, step.bump)
     return replace(proof, compact_revision=revision + step.bump, bump=step.bump)
 
 
@@ -173,27 +174,36 @@ def _list_keys_and_bump(driver: Driver, step: s.ResetInIsolation, status: Endpoi
     keys = driver.run_probe(
         step.node, commands.hash_unleased_keys(ctl, values=False, pages=status.db_size // commands.PAGE_BYTES + 1)
     )
-    database, before = _stop_and_read_database(driver, step)
-    revision = before.revision
+    database = _stop_and_read_database(driver, step)
+    revision = database.facts.revision
     # A write that is replayed after the bump would get another revision.
     if revision < status.header.revision:
         raise _build_bump_error(
             step,
             _("the isolated etcd stopped before it had saved revision {revision}", revision=status.header.revision),
         )
-    _patch_database_revision(driver, step, "booted", database, before, step.bump)
+    _patch_database_revision(driver, step, "booted", database, step.bump)
     ids = status.header.member_id, status.header.cluster_id
     return Proof(revision, keys.truncated_hash, commands.OF_LISTING, *ids, status.version, bump=step.bump)
 
 
 def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
     """Patch the database of a stopped copy and read it back. Returns the revision that it had before."""
-    database, before = _read_copy_database(driver.reader(step.node), step, part)
-    _patch_database_revision(driver, step, part, database, before, bump)
-    return before.revision
+    database = _read_copy_database(driver.reader(step.node), step, part)
+    _patch_database_revision(driver, step, part, database, bump)
+    return database.facts.revision
 
 
-def _stop_and_read_database(driver: Driver, step: s.ResetInIsolation) -> tuple[probes.WalFile, bbolt.DbFacts]:
+@dataclass(frozen=True)
+class _StoppedDatabase:
+    """A copy's database. `read` fetches each page once: the read after the patch would show if anything else had written."""
+
+    file: probes.WalFile
+    facts: bbolt.DbFacts
+    read: ReadPages
+
+
+def _stop_and_read_database(driver: Driver, step: s.ResetInIsolation) -> _StoppedDatabase:
     """Stop the isolated etcd, and read its database."""
     stop = driver.runtime_for(step.node).stop(step.container)
     return _read_copy_database(
@@ -205,22 +215,24 @@ def _member_files_probe(step: s.Step, part: str) -> Probe[tuple[probes.WalFile, 
     return probes.list_member_files(posixpath.join(step.paths.path_of(part), "member"))
 
 
-def _read_copy_database(reader: NodeReader, step: s.Step, part: str) -> tuple[probes.WalFile, bbolt.DbFacts]:
+def _read_copy_database(reader: NodeReader, step: s.Step, part: str) -> _StoppedDatabase:
     files = reader.read(_member_files_probe(step, part))
     database = next((file for file in files if file.path.endswith("/snap/db")), None)
     if database is None or not any(file.path.endswith(".snap") for file in files):
         raise _build_bump_error(step, _("{path} lacks a database or a .snap file", path=step.paths.path_of(part)))
-    return database, read_remote_db(reader, database)
+    fetch = cache(make_remote_page_reader(reader, database.path))
+
+    def read(wanted: Sequence[tuple[int, int]]) -> Sequence[bytes]:
+        return fetch(tuple(wanted))
+
+    return _StoppedDatabase(database, bbolt.read_db_facts(read, source=database.path, size=database.size), read)
 
 
-def _patch_database_revision(
-    driver: Driver, step: s.Step, part: str, database: probes.WalFile, before: bbolt.DbFacts, bump: int
-) -> None:
+def _patch_database_revision(driver: Driver, step: s.Step, part: str, database: _StoppedDatabase, bump: int) -> None:
+    file, before = database.file, database.facts
     target = before.revision + bump
-    patches = run_read_plan(
-        plan_revision_bump(database.path, target), make_remote_page_reader(driver.reader(step.node), database.path)
-    )
-    patched = replace(database, size=max(database.size, *(patch.offset + len(patch.data) for patch in patches)))
+    patches = run_read_plan(plan_revision_bump(file.path, target), database.read)
+    patched = replace(file, size=max(file.size, *(patch.offset + len(patch.data) for patch in patches)))
     write = commands.patch_database(step.paths, part, patches)
     after = read_remote_db(
         driver.run_actions(step, [write], [first_database_probe(patched)], retry_transient=False), patched
