@@ -333,6 +333,8 @@ class HostStore:
         ranked = list(dict.fromkeys(row for order in AgeOrder for row in sort_newest_first(rows, now, order)[:depth]))
         places = {row.path: place for place, row in enumerate(ranked)}
         useless: list[SnapshotCopy] = []
+        if self.above is not None:
+            self._prefetch_for_peeks(reader, [by_path[row.path] for row in ranked[:count]])
 
         def open_file(row: SnapshotCopy) -> SnapshotCopy:
             file = by_path[row.path]
@@ -349,6 +351,11 @@ class HostStore:
             return opened
 
         return open_newest_snapshots(ranked, now, open_file, count, orders=orders)
+
+    def _prefetch_for_peeks(self, reader: NodeReader, files: Sequence[commands.SnapshotFile]) -> None:
+        unseen = [file for file in files if self._cache_key(file) not in self.cache.peeked]
+        unknown = [file for file in unseen if self.verified.find(self._place, file.path) is None]
+        reader.prefetch([probe for file in unknown for probe in file_edge_probes(file.path, file.size).values()])
 
     def _show_count(self, done: int, files: Sequence[commands.SnapshotFile], step: int) -> AbstractContextManager[None]:
         if not isinstance(self.transport, ReportingTransport) or not self.inspects or self.only:
