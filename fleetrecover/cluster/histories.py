@@ -356,15 +356,22 @@ def _has_data_cluster_lacks(survey: Survey, node: NodeFacts, live: Sequence[Node
     ).is_ahead:
         return True
     # A second survey allows no slack: the cluster must by now have what the node had committed during the first.
-    commit, revision = survey.decided.get(node.name, (0, 0))
-    if compare_replicas(
-        Replica.from_position(index=commit, revision=revision), serving.furthest_replica, by=_COMMITTED_DATA
-    ).is_ahead:
+    if _lacks_position(serving, *survey.decided.get(node.name, (0, 0))):
         return True
     member_ids = frozenset(member.id for each in live for member in each.members or ())
     if member_ids and find_reset_that_lost_writes(survey, node, member_ids) is not None:
         return True
     return any(have_diverged(node, other) for other in live)
+
+
+def _lacks_position(serving: History, commit: int, revision: int) -> bool:
+    position = Replica.from_position(index=commit, revision=revision)
+    return compare_replicas(position, serving.furthest_replica, by=_COMMITTED_DATA).is_ahead
+
+
+def has_cluster_caught_up(survey: Survey, name: str) -> bool:
+    """Return whether the serving cluster has what that node had committed during the survey before."""
+    return name in survey.decided and not _lacks_position(History(survey.healthy_nodes), *survey.decided[name])
 
 
 def positions_of_nodes_maybe_ahead(survey: Survey) -> dict[str, tuple[int, int]]:

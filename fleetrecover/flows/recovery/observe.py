@@ -22,7 +22,7 @@ from fleetrecover.cluster.declared_dead import (
     resolve_dead_arguments,
     ssh_responds,
 )
-from fleetrecover.cluster.histories import positions_of_nodes_maybe_ahead
+from fleetrecover.cluster.histories import has_cluster_caught_up, positions_of_nodes_maybe_ahead
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.leaders import (
     is_reported_leader_stopped,
@@ -320,9 +320,11 @@ def survey_until_settled(
     timeout = longest_election_timeout(survey)
     for pause in (timeout, timeout + 1.0):
         before = positions_of_nodes_maybe_ahead(survey)
+        # While clients write, a follower seems ahead in every survey.
+        may_be_ahead = not all(has_cluster_caught_up(survey, name) for name in before)
         # A member that denies the read gives the same answer after any wait.
         may_lose_leader = any(not has_etcd_denied_access(node) for node in unhealthy_nodes_with_leader(survey))
-        if not may_lose_leader and not before and not is_reported_leader_stopped(survey):
+        if not may_lose_leader and not may_be_ahead and not is_reported_leader_stopped(survey):
             break
         sleep(pause)
         survey = replace(take_survey(fleet, transport, cache=cache), decided=before)

@@ -1,0 +1,29 @@
+"""A member that seems ahead of the cluster is surveyed again only until the cluster has shown the same entries."""
+
+import pytest
+
+from fleetrecover.cluster.histories import find_nodes_ahead_of_cluster
+from fleetrecover.flows.recovery import observe
+from tests.fakes.logs import log
+from tests.fakes.surveys import members, node, status, survey
+
+
+def seen_with(cluster, follower):
+    listed = members(1, 2, 3)
+    live = [node(n, log(n, [(2, cluster)]), status=status(n, healthy=True, leader=1), members=listed) for n in (1, 2)]
+    return survey(*live, node(3, log(3, [(2, follower)], commit=follower), status=status(3, leader=1)))
+
+
+@pytest.mark.parametrize(
+    ("positions", "surveys", "is_ahead"),
+    [
+        pytest.param([(20, 24), (30, 34), (40, 44)], 2, False, id="clients write"),
+        pytest.param([(20, 24), (22, 24), (24, 24)], 3, False, id="the cluster catches up late"),
+        pytest.param([(20, 24), (20, 24), (20, 24)], 3, True, id="it is ahead"),
+    ],
+)
+def test_how_often_a_member_that_seems_ahead_is_surveyed(monkeypatch, positions, surveys, is_ahead):
+    waiting = [seen_with(*each) for each in positions]
+    monkeypatch.setattr(observe, "take_survey", lambda *_, **__: waiting.pop(0))
+    settled = observe.survey_until_settled(waiting[0].fleet, None, lambda _: None)
+    assert (len(positions) - len(waiting), bool(find_nodes_ahead_of_cluster(settled))) == (surveys, is_ahead)
