@@ -138,7 +138,9 @@ def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
     tmp_path, monkeypatch, version, keys, stopped_at, patches, boots
 ):
     patched, booted = [], []
-    monkeypatch.setattr(bump, "_read_copy_database", lambda *_: (None, SimpleNamespace(revision=stopped_at)))
+    monkeypatch.setattr(
+        bump, "_read_copy_database", lambda *_: SimpleNamespace(facts=SimpleNamespace(revision=stopped_at))
+    )
     monkeypatch.setattr(bump, "_patch_database_revision", lambda *arguments: patched.append(arguments))
     said = {
         "endpoint-status": status().replace(b"3.4.23", version.encode()),
@@ -157,7 +159,9 @@ def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
 @pytest.mark.parametrize("stopped_at", [40, 41, 42])
 def test_an_older_etcd_lists_its_keys_instead_and_must_have_saved_them(tmp_path, monkeypatch, stopped_at):
     patched = []
-    monkeypatch.setattr(bump, "_read_copy_database", lambda *_: (None, SimpleNamespace(revision=stopped_at)))
+    monkeypatch.setattr(
+        bump, "_read_copy_database", lambda *_: SimpleNamespace(facts=SimpleNamespace(revision=stopped_at))
+    )
     monkeypatch.setattr(bump, "_patch_database_revision", lambda *arguments: patched.append(arguments))
     said = {"bump-content": b"keys 3\n" + b"0" * 11 + b"7" * 53 + b"\n", "*": b""}
     work, step = driver(tmp_path, {"etcd1": answers(**said)}), replace(ISOLATED, bump=1000, boots_once=True)
