@@ -7,7 +7,6 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import UTC, date, datetime, timedelta, timezone
 from enum import Enum, StrEnum, auto
 from functools import lru_cache
-from itertools import pairwise
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.bumps import count_revisions_since
@@ -55,8 +54,8 @@ _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
 _FURTHEST_EAST = timedelta(hours=14)
-_COPYING = 1800
-"""The seconds within which several files count as copied at once."""
+_COPYING = 12 * 3600
+"""The seconds within which several files count as copied on one occasion."""
 AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -357,9 +356,9 @@ def find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[S
 
 
 def mark_fixed_dates(files: Collection[SnapshotCopy]) -> list[SnapshotCopy]:
-    """Set `has_fixed_date` where a job writes a date after its day: three hand-made names got it at different times.
+    """Set `has_fixed_date` where a job writes a date after its day: hand-made names got it on three occasions.
 
-    Two such files can be an operator's attempts at a restore.
+    Fewer, or files that came within a day, can be an operator's attempts at a restore.
     """
     written: dict[date, dict[str, float]] = {}
     for file in files:
@@ -371,7 +370,11 @@ def mark_fixed_dates(files: Collection[SnapshotCopy]) -> list[SnapshotCopy]:
 
 
 def _count_occasions(times: Iterable[float]) -> int:
-    return 1 + sum(later - earlier > _COPYING for earlier, later in pairwise(sorted(times)))
+    starts: list[float] = []
+    for time in sorted(times):
+        if not starts or time - starts[-1] >= _COPYING:
+            starts.append(time)
+    return len(starts)
 
 
 def find_newest_in_order(

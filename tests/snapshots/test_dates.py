@@ -102,11 +102,13 @@ def test_a_higher_revision_does_not_count_unless_a_witness_calls_it_the_newest()
     ("others", "is_fixed"),
     [
         ({}, False),
-        ({"b-20270101.db": "19T11:00"}, False),
-        ({"b-20270101.db": "19T11:00", "c-20270101.db": "01T12:00"}, False),
-        ({"b-20270101.db": "19T11:00", "c-20270101.db": "19T10:45"}, False),
-        ({"b-20270101.db": "19T11:00", "2027-01-01T02:00:00Z_etcd.zip": "19T10:00"}, False),
-        ({"b-20270101.db": "19T11:00", "c-20270101.db": "19T10:00"}, True),
+        ({"b-20270101.db": "19T00:00"}, False),
+        ({"b-20270101.db": "19T11:00", "c-20270101.db": "19T10:00"}, False),
+        ({"b-20270101.db": "19T00:00", "c-20270101.db": "01T12:00"}, False),
+        ({"b-20270101.db": "19T00:00", "c-20270101.db": "18T12:01"}, False),
+        ({"b-20270101.db": "19T00:00", "2027-01-01T02:00:00Z_etcd.zip": "18T12:00"}, False),
+        ({"b-20270101.db": "19T00:00", "c-20270101.db": "18T12:00"}, True),
+        ({f"{day}-{hour}-20270101.db": f"{day}T{hour:02}:00" for day in (17, 18) for hour in range(24)}, True),
     ],
 )
 def test_an_old_date_counts_unless_a_job_keeps_writing_it(today, others, is_fixed):

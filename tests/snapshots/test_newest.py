@@ -90,9 +90,9 @@ def test_a_fixed_date_in_the_names_hides_the_latest_from_no_command(cluster, nam
 
 
 def test_each_order_passes_over_its_own_damaged_and_foreign_snapshots(cluster):
-    store(cluster, 9, snapshot_at(10), "etcd-20260103.db")
-    store(cluster, 3, snapshot_at(20), "etcd-20260101-c.db")
-    store(cluster, 2, snapshot_at(99, "https://10.9.9.9:2380", member_id=77), "etcd-20260101-b.db")
+    store(cluster, 50, snapshot_at(10), "etcd-20260103.db")
+    store(cluster, 27, snapshot_at(20), "etcd-20260101-c.db")
+    store(cluster, 14, snapshot_at(99, "https://10.9.9.9:2380", member_id=77), "etcd-20260101-b.db")
     broken = store(cluster, 1, damaged(30), "etcd-20260101-a.db")
     revision, notes = fetch(cluster, "latest")
     assert (revision, [broken in note for note in notes]) == (20, [True])
