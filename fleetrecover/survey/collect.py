@@ -148,7 +148,8 @@ def _survey_after_election(
         # A member names its leader before the read. If the quorum was only just lost, it has noticed by now.
         survey = read()
     if any(_may_have_written_between_reads(node, began) for node in survey.nodes):
-        survey = read()
+        earlier, survey = survey, read()
+        survey = replace(survey, nodes=tuple(_mark_if_writing(node, earlier.node(node.name)) for node in survey.nodes))
     electing = may_be_electing(survey)
     young = frozenset() if electing else find_just_started_nodes(survey)
     if not electing and not young:
@@ -196,6 +197,15 @@ def _may_have_written_between_reads(node: NodeFacts, since: float) -> bool:
     on_its_clock = since + (node.clock_offset or 0.0) - limits.JUST_STARTED
     has_written = any(file.mtime >= on_its_clock for file in node.signs)
     return has_written and Replica.from_node(node).has_lost_wal_entries
+
+
+def _mark_if_writing(node: NodeFacts, earlier: NodeFacts) -> NodeFacts:
+    """Mark a database that is ahead of its WAL again as being written, if the WAL has reached its earlier index since."""
+    now, before = Replica.from_node(node), Replica.from_node(earlier)
+    if node.db is None or not (now.has_lost_wal_entries and before.has_lost_wal_entries):
+        return node
+    has_caught_up = (now.last or 0) >= (before.applied or 0)
+    return replace(node, db=replace(node.db, stable=False)) if has_caught_up else node
 
 
 def _may_have_exited(node: NodeFacts) -> bool:

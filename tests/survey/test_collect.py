@@ -87,6 +87,21 @@ def test_a_member_that_writes_its_database_past_its_wal_is_read_again(monkeypatc
     assert bool(take_survey(first.fleet, FakeTransport({})).healthy_nodes) is read_twice
 
 
+@pytest.mark.parametrize(("wal_then", "has_lost"), [(21, True), (22, False)])
+def test_a_member_that_keeps_writing_has_lost_entries_only_if_its_wal_is_behind_the_earlier_database(
+    monkeypatch, wal_then, has_lost
+):
+    def seen(wal, applied):
+        db = database(6, applied=applied, stable=True)
+        return survey(node(1, log(1, [(2, wal)]), db=db, signs=(LastWrite("db", 2**40),)))
+
+    surveys = iter([seen(20, 22), seen(wal_then, 30)])
+    monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: next(surveys))
+    monkeypatch.setattr("fleetrecover.survivor.evidence.may_be_electing", lambda _: False)
+    [member] = take_survey(seen(1, 1).fleet, FakeTransport({})).nodes
+    assert Replica.from_node(member).has_lost_wal_entries is has_lost
+
+
 class TestReadAgain:
     def test_a_running_member_with_a_lower_term_is_reread(self) -> None:
         assert early(node(1, log(1, [(2, 14), (3, 1)], commit=14)), node(3, log(3, [(2, 14)], commit=13))) == {"etcd3"}
