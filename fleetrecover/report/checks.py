@@ -30,7 +30,7 @@ _MARK = {
 def print_check_report(out: Console, report: CheckReport, *, verbose: bool = False) -> None:
     """Print the summary, one line per check with its findings below, and the next steps. Failed checks come first.
 
-    Passed checks share a line if the screen is too short. `verbose` prevents that, and gives each finding its advice.
+    On a short screen, passed checks share a line or are only counted. `verbose` prevents that, and gives each finding its advice.
     """
     advice = report.next_steps
     seen = any(node.reachable for node in report.observed.survey.nodes)
@@ -46,13 +46,15 @@ def print_check_report(out: Console, report: CheckReport, *, verbose: bool = Fal
             titles = join_text(", ", (each.check.title for each in quiet))
             print_wrapped(to, _("Unknown, because no host was reachable: {titles}", titles=titles), then=" " * 4)
         for status in (_("unknown"), _("ok")) if seen and together else ():
-            if titles := join_text(", ", (each.check.title for each in quiet if each.status == status)):
+            if same := [each.check.title for each in quiet if each.status == status]:
+                is_counted = cut.reasons and status == "ok"
+                titles = pluralize(len(same), "other check") if is_counted else join_text(", ", same)
                 print_wrapped(to, titles, first=format_text("{:4} ", code_to_message(status)), then=" " * 5)
         if report.without is not None:
             print_wrapped(to, report.without.answer_text, style="" if report.without.allowed else "bold red")
         print_next_steps(to, advice)
 
-    print_to_fit_screen(out, show, iter(()) if verbose else iter((Cut(nodes=True),)))
+    print_to_fit_screen(out, show, iter(()) if verbose else iter((Cut(nodes=True), Cut(nodes=True, reasons=True))))
 
 
 def _print_check_result(out: Console, result: Checked, told: Advice) -> None:
