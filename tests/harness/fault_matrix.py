@@ -39,7 +39,6 @@ from typing import Any
 
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.lab import EtcdFailed, Lab
-from fleetrecover.next_steps import as_advice
 from tests.harness.faulty import SURVIVOR, Fault, Point, hash_tree, mend
 from tests.harness.shapes import SHAPES
 from tests.terminal import with_backquotes
@@ -378,7 +377,10 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
         hashed = before.read_text() if before.exists() else ""
     acknowledged |= trickle.acknowledged
     lost = count_lost(lab, acknowledged) if code == 0 else 0
-    kept = original_of(lab, cell.shape, runs=2 if CONTINUED in first[1] else 1)
+    runs = 2 if CONTINUED in first[1] else 1
+    kept = original_of(lab, cell.shape, runs)
+    if kept is None and codes[0] == 10 and cell.target == SURVIVOR:  # the advised `recover` has made it join again
+        kept = original_of(lab, cell.shape, runs + 1)
     intact = bool(hashed) and kept is not None and hash_tree(kept) == hashed
     left = leftovers(lab, SHAPES[cell.shape].look) if code == 0 else ()
     if codes[-1] == 20:
@@ -401,7 +403,7 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
         lab.power_off(cell.target)  # the next cell must not find that shell
         mend(lab, cell.target, cell.shape)
     seconds = round(time.monotonic() - begun, 1)
-    finding = Finding(tuple(codes), code == 0, len(acknowledged), lost, as_advice(intact), left, seconds)
+    finding = Finding(tuple(codes), code == 0, len(acknowledged), lost, intact, left, seconds)
     if finding.good and not was_struck:  # its shortened waits stopped the run before the fault
         return None
     return finding if finding.good else replace(finding, note=f"first: {first[1]}\nlast: {said}")
@@ -447,9 +449,7 @@ def try_raise(lab: Lab, cell: Cell) -> Finding | None:
     checked, problems = run(lab, Fault(lab.name), "verify")
     left += (f"verify: {checked}: {problems[-300:]}",) if checked else ()
     seconds = round(time.monotonic() - begun, 1)
-    finding = Finding(
-        codes, converged, len(acknowledged), lost, as_advice(not is_raised or backups == [original]), left, seconds
-    )
+    finding = Finding(codes, converged, len(acknowledged), lost, not is_raised or backups == [original], left, seconds)
     return finding if finding.good else replace(finding, note=said)
 
 
@@ -467,13 +467,13 @@ def try_undo(lab: Lab, cell: Cell) -> Finding:
     codes = [code]
     found = sorted({path.name for host in lab.hosts for path in runs_on(lab, host.name)})
     if not found:
-        return Finding(tuple(codes), False, 0, 0, as_advice(False), (), 0.0, f"no run was begun: {said}")
+        return Finding(tuple(codes), False, 0, 0, False, (), 0.0, f"no run was begun: {said}")
     code, said = run(lab, Fault(lab.name), "undo", found[0], "--yes", lab.name)
     codes.append(code)
     after = {name: picture(lab, name) for name in HOSTS}
     differ = tuple(f"{name}: was {before[name]}, is {after[name]}" for name in HOSTS if before[name] != after[name])
     seconds = round(time.monotonic() - begun, 1)
-    finding = Finding(tuple(codes), code == 0, len(acknowledged), 0, as_advice(not differ), differ, seconds)
+    finding = Finding(tuple(codes), code == 0, len(acknowledged), 0, not differ, differ, seconds)
     return finding if finding.good else replace(finding, note=said)
 
 
@@ -582,7 +582,7 @@ def run_cells(
                     break
                 except (FleetRecoverError, EtcdFailed) as error:
                     print(f"     the lab failed, and the cell starts again: {error}", flush=True)
-                    finding = Finding((), False, 0, 0, as_advice(False), (), 0.0, f"{type(error).__name__}: {error}")
+                    finding = Finding((), False, 0, 0, False, (), 0.0, f"{type(error).__name__}: {error}")
             if finding is None:
                 print(f"void {cell.key}: the run did not come by there", flush=True)
                 continue
