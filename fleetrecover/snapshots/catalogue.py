@@ -2,9 +2,9 @@
 
 import difflib
 import re
-from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import KW_ONLY, dataclass, field, replace
-from datetime import UTC, date, datetime, timedelta, timezone
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import KW_ONLY, dataclass
+from datetime import UTC, datetime, timedelta, timezone
 from enum import Enum, StrEnum, auto
 from functools import lru_cache
 
@@ -54,8 +54,6 @@ _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
 _FURTHEST_EAST = timedelta(hours=14)
-_COPYING = 12 * 3600
-"""The seconds within which several files count as copied on one occasion."""
 AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -108,7 +106,6 @@ class SnapshotCopy:
     _: KW_ONLY
     is_snapshot: bool = True  # False if it was opened, and shows no sign of a database
     is_kept: bool = False  # it is a link or copy that a run has made, see kept.py
-    has_fixed_date: bool = field(default=False, compare=False)  # see `mark_fixed_dates`
 
     @property
     def location(self) -> str:
@@ -328,53 +325,28 @@ def is_series_of_one_cluster(name: str) -> bool:
     return bool(_RANCHER_WORD.match(name) or (name.startswith(K3S_PREFIX) and _UNIX.search(name)))
 
 
-def find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[SnapshotCopy]:
-    """Return the files that are older than another one, however recently they were copied.
+def _latest_possible_time(file: SnapshotCopy) -> datetime:
+    """Return the latest moment at which a snapshot can have been taken. A time without a zone may be west of UTC."""
+    named = _read_name(file.name)
+    if named is None or named.has_zone:
+        return file.time
+    return min(datetime.fromtimestamp(file.mtime, UTC), file.time + _FURTHEST_WEST)
 
-    A name's date counts against every other file. A fixed date counts only against names that
-    differ in nothing but the date, because a job has written those dates.
+
+def may_be_later(row: SnapshotRow, other: SnapshotRow) -> bool:
+    """Return whether `row` may be the later snapshot, although its name does not say so."""
+    return row.time <= other.time <= min(map(_latest_possible_time, row.files))
+
+
+def find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[SnapshotCopy]:
+    """Return the files that are certainly older than another one by their names, however recently they were written.
+
+    The revision cannot overrule this, because a copy of a snapshot from before a rebuild has the highest one.
     """
     # A time in the future is a wrong clock's.
     past = [file for file in files if file.mtime <= now.timestamp() + CLOCK_SKEW]
-    jobs: dict[str, list[tuple[SnapshotCopy, _NamedTime]]] = {}
-    for file in past:
-        named = _read_name(file.name)
-        # A date after the file's own time is not the snapshot's.
-        if named is not None and (named.start - _FURTHEST_EAST).timestamp() <= file.mtime:
-            job = (_TIME if _TIME.search(file.name) else _SHORT_TIME).sub("*", file.name, count=1)
-            jobs.setdefault(job, []).append((file, named))
     latest = max((min(file.time.timestamp(), file.mtime) for file in past), default=0)
-    superseded: set[SnapshotCopy] = set()
-    for dated in jobs.values():
-        last = max(named.start.timestamp() for __, named in dated)
-        for file, named in dated:
-            # Closer times may come from hosts in different time zones.
-            end = (named.start + named.span + _FURTHEST_EAST).timestamp()
-            if end < last or (end < latest and not file.has_fixed_date):
-                superseded.add(file)
-    return superseded
-
-
-def mark_fixed_dates(files: Collection[SnapshotCopy]) -> list[SnapshotCopy]:
-    """Set `has_fixed_date` where a job writes a date after its day: hand-made names got it on three occasions.
-
-    Fewer, or files that came within a day, can be an operator's attempts at a restore.
-    """
-    written: dict[date, dict[str, float]] = {}
-    for file in files:
-        named = _read_name(file.name)
-        if named is not None and not _has_exact_time(file.name) and file.mtime > (named.start + _DAY).timestamp():
-            written.setdefault(named.start.date(), {}).setdefault(file.name, file.mtime)
-    fixed = {name for day in written.values() if _count_occasions(day.values()) >= 3 for name in day}
-    return [replace(file, has_fixed_date=True) if file.name in fixed else file for file in files]
-
-
-def _count_occasions(times: Iterable[float]) -> int:
-    starts: list[float] = []
-    for time in sorted(times):
-        if not starts or time - starts[-1] >= _COPYING:
-            starts.append(time)
-    return len(starts)
+    return {file for file in past if _latest_possible_time(file).timestamp() < latest}
 
 
 def find_newest_in_order(
@@ -392,12 +364,16 @@ def find_newest_in_order(
 
 
 def _find_newest_intact(rows: Sequence[SnapshotRow], now: datetime) -> SnapshotRow | None:
-    """Return this cluster's newest intact snapshot. Where the witnesses differ, the higher revision decides.
+    """Return this cluster's newest intact snapshot. Among those that may be the newest, the revision decides.
 
-    Only these two are compared, because after a restore an old snapshot can have the highest revision of all.
+    No others are compared, because after a restore an old snapshot can have the highest revision of all.
     """
-    candidates = [row for order in AgeOrder if (row := find_newest_in_order(rows, now, order))]
-    return max(candidates, key=lambda row: row.first_copy.revision or 0, default=None)
+    by_name, by_file = (find_newest_in_order(rows, now, order) for order in AgeOrder)
+    if by_name is None:
+        return None
+    intact = [row for row in rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
+    candidates = [by_name, *(row for row in intact if row is by_file or may_be_later(row, by_name))]
+    return max(candidates, key=lambda row: row.first_copy.revision or 0)
 
 
 def describe_cut_listing(nodes: Sequence[str]) -> str:
@@ -412,17 +388,8 @@ def describe_cut_listing(nodes: Sequence[str]) -> str:
 def age_sort_key(
     now: datetime, order: AgeOrder = AgeOrder.BY_NAME
 ) -> Callable[[SnapshotRow], tuple[bool, datetime, datetime, str]]:
-    """Return the sort key for oldest first. The other witness breaks ties, and then the name.
-
-    A time in the future is a wrong clock's, and sorts as oldest.
-    """
-    other = AgeOrder.BY_FILE if order is AgeOrder.BY_NAME else AgeOrder.BY_NAME
-
-    def key(row: SnapshotRow) -> tuple[bool, datetime, datetime, str]:
-        time = row.time_in(order)
-        return time <= now + AHEAD, time, row.time_in(other), row.first_copy.name
-
-    return key
+    """Return the sort key for oldest first, and then by name. A time in the future is a wrong clock's, and sorts as oldest."""
+    return lambda row: (row.time_in(order) <= now + AHEAD, row.time_in(order), row.time, row.first_copy.name)
 
 
 def make_catalogue(
@@ -433,7 +400,7 @@ def make_catalogue(
 ) -> Catalogue:
     """Group files by content, sort by time and work out each row's loss. Without `now`, future times are accepted."""
     groups: dict[object, list[SnapshotCopy]] = {}
-    for number, file in enumerate(mark_fixed_dates(list(files))):
+    for number, file in enumerate(files):
         key = (file.identity, file.state) if file.identity else number
         groups.setdefault(key, []).append(file)
     now = now or _END_OF_TIME
@@ -490,17 +457,17 @@ def select_snapshot(catalogue: Catalogue, wanted: str) -> SnapshotRow:
 def _select_latest(catalogue: Catalogue) -> SnapshotRow | None:
     """Return the latest snapshot, or a row that has to be read before the latest is known."""
     states = (SnapshotState.WHOLE, SnapshotState.NOT_READ)
+    by_order = [find_newest_in_order(catalogue.rows, catalogue.now, order, states) for order in AgeOrder]
+    if by_order[0] is not None and by_order[0].state is SnapshotState.WHOLE:
+        by_order[0] = _find_newest_intact(catalogue.rows, catalogue.now)
     candidates = []
-    for order in AgeOrder:
-        newest = find_newest_in_order(catalogue.rows, catalogue.now, order, states)
-        if newest is None:
-            return None
+    for newest in filter(None, by_order):
         namesakes = [row for row in catalogue.rows if row.names[0] == newest.names[0]]
         candidate = _select_best_copy(namesakes, _LATEST)
         if candidate.state is SnapshotState.NOT_READ:
             return candidate
         candidates.append(candidate)
-    return max(candidates, key=lambda row: row.first_copy.revision or 0)
+    return max(candidates, key=lambda row: row.first_copy.revision or 0, default=None)
 
 
 def _select_best_copy(matching: Sequence[SnapshotRow], wanted: str) -> SnapshotRow:

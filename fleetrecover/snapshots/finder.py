@@ -99,6 +99,8 @@ class SnapshotFinder:
         found = self._open_candidates(found, listed)
         row = select_snapshot(found, noted if noted and _has_identity(found, noted) else listed)
         self._name_damaged_better_copies(found, listed, row)
+        if listed == "latest":
+            self._name_later_file_with_old_date(found, row)
         bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
         if bucket is not None and self.survey is not None and is_unread_latest(row, listed):
             latest = fetch_latest_of_cluster(found, self.survey, bucket, directory, self.events)
@@ -168,6 +170,21 @@ class SnapshotFinder:
                         reason=file.reason,
                     )
                 )
+
+    def _name_later_file_with_old_date(self, found: Catalogue, chosen: SnapshotRow) -> None:
+        """Report the last file written, if only its name's date has ruled it out. That date may be a cluster's."""
+        intact = [row for row in found.rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
+        last = max(intact, key=age_sort_key(found.now, AgeOrder.BY_FILE), default=chosen)
+        has_more_data = chosen in intact and (last.first_copy.revision or 0) > (chosen.first_copy.revision or 0)
+        if has_more_data and last.time < chosen.time:
+            self.events.note(
+                _(
+                    "skipped {name} on {places} for the old date in its name, although it was written later and has a "
+                    "higher revision. If it is not a copy of an old snapshot, give its name instead of `latest`",
+                    name=last.names[0],
+                    places=", ".join(last.places),
+                )
+            )
 
     def _fetch_best_if_intact(self, found: Catalogue, wanted: str, directory: Path) -> Obtained | None:
         """Fetch the file that is selected if all of its name are intact. None if the nodes have to verify them first.

@@ -1,10 +1,8 @@
 """Decide which snapshots are the newest, and open no more files than that takes."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator
-from dataclasses import replace
 from datetime import datetime
 from functools import cache
-from itertools import chain
 
 from fleetrecover.snapshots.catalogue import (
     AgeOrder,
@@ -12,8 +10,7 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotRow,
     SnapshotState,
     age_sort_key,
-    find_superseded_files,
-    mark_fixed_dates,
+    may_be_later,
     series_of_name,
 )
 
@@ -35,22 +32,15 @@ def open_newest_snapshots(
     usable: Collection[SnapshotState] = _UNDAMAGED,
     orders: Iterable[AgeOrder] = AgeOrder,
 ) -> Iterator[SnapshotCopy]:
-    """Open the files newest first, and yield the snapshots until `count` of them are `usable` in each order.
+    """Open the files newest first, and yield the snapshots until each order has `count` `usable` ones, and no later one.
 
     Damaged snapshots are yielded too. A file without a database is yielded only if it is named like a usable snapshot,
     for then its job has failed. Any other, such as a checksum or a log, is skipped.
     """
-    files = mark_fixed_dates(files)  # only the whole listing shows them
-    open_once = cache(lambda file: replace(open_file(file), has_fixed_date=file.has_fixed_date))
+    open_once = cache(open_file)
     yielded: set[SnapshotCopy] = set()
     for order in orders:
-        ranked = sort_newest_first(files, now, order)
-        found = _open_until_enough(ranked, open_once, count, usable)
-        if order is AgeOrder.BY_FILE:  # old files that were copied back must not hide the newest one
-            superseded = find_superseded_files(files, now)
-            current = [file for file in ranked if file not in superseded]
-            found = chain(found, _open_until_enough(current, open_once, min(count, 1), usable))
-        for opened in found:
+        for opened in _open_until_enough(sort_newest_first(files, now, order), open_once, count, usable):
             if opened not in yielded:
                 yielded.add(opened)
                 yield opened
@@ -62,16 +52,16 @@ def _open_until_enough(
     count: int,
     usable: Collection[SnapshotState],
 ) -> Iterator[SnapshotCopy]:
-    found = 0
+    found: list[SnapshotRow] = []
     others: dict[str, list[SnapshotCopy]] = {}
     for file in ranked:
-        if found >= count:
-            return
+        if len(found) >= count and not (found and may_be_later(SnapshotRow((file,)), found[0])):
+            continue
         opened = open_file(file)
         if not opened.is_snapshot:
             others.setdefault(series_of_name(file.name), []).append(opened)
             continue
         if opened.state in usable and not opened.foreign:
-            found += 1
+            found.append(SnapshotRow((opened,)))
             yield from others.pop(series_of_name(file.name), ())
         yield opened

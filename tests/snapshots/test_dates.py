@@ -80,12 +80,11 @@ def test_the_time_of_the_file_counts_within_the_period_of_its_name(name, written
         ("ticket-17990000{}", False),
     ],
 )
-def test_which_names_outrank_both_the_files_time_and_the_revision(name, is_exact):
+def test_every_name_outranks_a_later_copy_but_only_an_exact_one_lets_it_expire(name, is_exact):
     earlier, later = file(name.format(11), "19T00:00", revision=9), file(name.format(12), "12T02:00", revision=5)
     catalogue = make_catalogue([earlier, later], now=at("20T00:00"))
     assert select_snapshot(catalogue, "latest") is catalogue.newest_intact
-    differs_only_in_date = "2027" in name
-    assert catalogue.newest_intact.first_copy == (later if is_exact or differs_only_in_date else earlier)
+    assert catalogue.newest_intact.first_copy == later
     assert expired([earlier, later, file(name.format(13), "13T02:00", revision=10)], 1) == [
         each.name for each in (earlier, later) if is_exact or each is later
     ]
@@ -98,25 +97,19 @@ def test_a_higher_revision_does_not_count_unless_a_witness_calls_it_the_newest()
 
 
 @pytest.mark.parametrize("today", ["fleetrecover-m_2027-01-19T02:00:00Z.zip", "etcd-20270119.db", "snapshot.db"])
-@pytest.mark.parametrize(
-    ("others", "is_fixed"),
-    [
-        ({}, False),
-        ({"b-20270101.db": "19T00:00"}, False),
-        ({"b-20270101.db": "19T11:00", "c-20270101.db": "19T10:00"}, False),
-        ({"b-20270101.db": "19T00:00", "c-20270101.db": "01T12:00"}, False),
-        ({"b-20270101.db": "19T00:00", "c-20270101.db": "18T12:01"}, False),
-        ({"b-20270101.db": "19T00:00", "2027-01-01T02:00:00Z_etcd.zip": "18T12:00"}, False),
-        ({"b-20270101.db": "19T00:00", "c-20270101.db": "18T12:00"}, True),
-        ({f"{day}-{hour}-20270101.db": f"{day}T{hour:02}:00" for day in (17, 18) for hour in range(24)}, True),
-    ],
-)
-def test_an_old_date_counts_unless_a_job_keeps_writing_it(today, others, is_fixed):
+@pytest.mark.parametrize("copied", [(), ("19T11:00", "19T10:00"), ("19T00:00", "18T12:00")])
+def test_an_old_date_counts_however_often_such_files_were_copied_back(today, copied):
     """A snapshot from before a rebuild has a higher revision too, and its copy has today's time."""
-    dated, current = file("a-20270101.db", "19T12:00", revision=900), file(today, "19T02:00", revision=5)
-    siblings = [file(name, written, revision=800) for name, written in others.items()]
-    catalogue = make_catalogue([dated, current, *siblings], now=at("20T00:00"))
-    assert select_snapshot(catalogue, "latest").first_copy == (dated if is_fixed else current)
+    old = [file(f"{number}-20270101.db", written, 900 - number) for number, written in enumerate(("19T12:00", *copied))]
+    current = file(today, "19T02:00", revision=5)
+    assert select_snapshot(make_catalogue([*old, current], now=at("20T00:00")), "latest").first_copy == current
+
+
+@pytest.mark.parametrize(("taken", "is_latest"), [("18T13:59", False), ("18T14:00", True)])
+def test_a_name_without_a_zone_may_be_twelve_hours_behind(taken, is_latest):
+    west = file(f"etcd-{at(taken):%Y%m%d-%H%M%S}.db", "19T12:00", revision=900)
+    catalogue = make_catalogue([west, file("2027-01-19T02:00:00Z_etcd.zip", "19T02:00")], now=at("20T00:00"))
+    assert (select_snapshot(catalogue, "latest").first_copy == west) is is_latest
 
 
 @pytest.mark.parametrize("form", ["etcd-202701{:02}.db", "etcd-{:02}.db"])

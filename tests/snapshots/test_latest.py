@@ -43,7 +43,6 @@ def test_a_file_just_written_is_the_latest_if_it_has_the_higher_revision(hours_i
 
 
 # Each file is a name, the hours since it was written, and a revision.
-EARLIER = [("k8s-20240115-Thu.db", 49, 50), ("k8s-20240115-Wed.db", 73, 40)]
 COPIED_BACK = {
     "from before a rebuild": ([("etcd-20260125-020000.db", 0, 9000), ("etcd-20260228-020000.db", 22, 500)], 500),
     "of another job": ([("upgrade-20260125.db", 0, 9000), ("2026-02-28T19:00:00Z_etcd", 5, 500)], 500),
@@ -53,14 +52,11 @@ COPIED_BACK = {
         200,
     ),
     "no copy: another time zone": ([("etcd-20260228-190000.db", 5, 100), ("etcd-20260228-140000.db", 2, 200)], 200),
-    "no copy: a cluster's date": (
-        [("k8s-20240115-Sat.db", 1, 200), *EARLIER, ("k8s-20250301-Fri.db", 25, 100)],
+    "all of a job with a fixed date": (
+        [("k8s-20240115-Fri.db", 0.2, 200), ("k8s-20240115-Thu.db", 0.1, 100), ("k8s-20240115-Wed.db", 0, 50)],
         200,
     ),
-    "no copy: a date after its file": (
-        [("k8s-20240115.db", 1, 200), *EARLIER, ("k8s-20260220.db", 900, 100)],
-        200,
-    ),
+    "all of one day": ([("etcd-20260220-0010.db", 0, 100), ("etcd-20260220-later.db", 0.1, 200)], 200),
     "no copy: a wrong clock": ([("etcd-20260228-140000.db", 1, 200), ("etcd-20990101-000000.db", -640_000, 100)], 200),
 }
 
@@ -110,8 +106,8 @@ def test_in_a_bucket_the_revision_decides_between_the_latest_name_and_the_latest
 ):
     bucket = MemoryBucket(monkeypatch)
     bucket.add("etcd-20260101.db", snapshot_at(30), at=NOW.timestamp() - 2)
-    bucket.add("etcd-20260103.db", snapshot_at(by_name), at=NOW.timestamp() - 1)
-    bucket.add("etcd-20260102.db", snapshot_at(by_upload), at=NOW.timestamp())
+    bucket.add("etcd-20260103-1000.db", snapshot_at(by_name), at=NOW.timestamp() - 1)
+    bucket.add("etcd-20260103-0400.db", snapshot_at(by_upload), at=NOW.timestamp())
     assert fetch_revision(survey, tmp_path) == 20
     assert (tmp_path / "snapshot.db").read_bytes() == snapshot_at(20)
     found = list_snapshots(replace(survey.fleet, s3=SETTINGS), LocalTransport(), survey=survey, newest=1, losses=False)

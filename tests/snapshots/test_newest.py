@@ -74,9 +74,8 @@ WEEK = [f"k8s-20240115-{day}.db" for day in ("Tue", "Wed", "Thu", "Fri")]
     "names",
     [
         pytest.param(WEEK, id="weekdays"),
-        pytest.param(["before-upgrade.db", *WEEK], id="beside a name without a date"),
         pytest.param([f"k8s-20240115-00{count}.db" for count in range(57, 62)], id="counter"),
-        pytest.param(["a.db", "b.db", *["k8s-20240115-etcd-%Y%m%d%H%M%S.db"] * 3], id="two dates"),
+        pytest.param(["k8s-20240115-etcd-%Y%m%d%H%M%S.db"] * 3, id="two dates"),
     ],
 )
 def test_a_fixed_date_in_the_names_hides_the_latest_from_no_command(cluster, names):
@@ -89,8 +88,17 @@ def test_a_fixed_date_in_the_names_hides_the_latest_from_no_command(cluster, nam
     assert f"{latest} on etcd1 was written at 2027-01-15 07:00:00 UTC, but its name says 2024-01-15" in note.message
 
 
+@pytest.mark.parametrize(("revision", "is_named"), [(20, True), (5, False)])
+def test_latest_names_a_later_file_with_more_data_that_it_skips_for_its_date(cluster, revision, is_named):
+    store(cluster, 200, snapshot_at(10), "before-upgrade.db")
+    skipped = store(cluster, 1, snapshot_at(revision), WEEK[0])
+    chosen, notes = fetch(cluster, "latest")
+    assert (chosen, [f"skipped {skipped} on etcd1" in note for note in notes]) == (10, [True] * is_named)
+    assert fetch(cluster, skipped) == (revision, [])
+
+
 def test_each_order_passes_over_its_own_damaged_and_foreign_snapshots(cluster):
-    store(cluster, 50, snapshot_at(10), "etcd-20260103.db")
+    store(cluster, 50, snapshot_at(10), "etcd-20260101-d.db")
     store(cluster, 27, snapshot_at(20), "etcd-20260101-c.db")
     store(cluster, 14, snapshot_at(99, "https://10.9.9.9:2380", member_id=77), "etcd-20260101-b.db")
     broken = store(cluster, 1, damaged(30), "etcd-20260101-a.db")
