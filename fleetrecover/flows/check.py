@@ -30,16 +30,14 @@ from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import without_unreachable_hosts
 from fleetrecover.snapshots.catalogue import (
     S3,
-    AgeOrder,
     Catalogue,
     SnapshotCopy,
     SnapshotState,
     describe_listing_problems,
-    find_superseded_files,
     parse_time_in_name,
 )
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
-from fleetrecover.snapshots.newest import sort_newest_first
+from fleetrecover.snapshots.newest import date_latest_snapshot
 from fleetrecover.snapshots.reach import probe_history_reach
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.symptoms import flush_times_probe
@@ -151,26 +149,21 @@ def _is_being_written(survey: Survey, file: SnapshotCopy) -> bool:
 
 
 def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[str, SnapshotSeen]:
-    """Return this cluster's latest snapshot on each host and in the bucket, by the files' times."""
+    """Return this cluster's latest snapshot on each host and in the bucket."""
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files = [file for file in files if not _is_being_written(survey, file)]
     now = furthest_ahead_clock_time(survey)
-    for location in {file.location for file in files}:
-        superseded = find_superseded_files((file for file in files if file.location == location), now)
-        files = [file for file in files if file not in superseded]
     latest = {}
-    for file in reversed(sort_newest_first(files, now, AgeOrder.BY_FILE)):
-        written = file.time_in(AgeOrder.BY_FILE)
-        taken = written.timestamp()
-        if file.is_in_bucket:  # the server's clock limits what a wrong clock has put into the name
-            taken = min(taken, file.mtime)
-        named = max(file.time, parse_time_in_name(file.name) or file.time)  # `time` hides a date in the future
-        latest[file.location] = SnapshotSeen(
-            file.location,
+    for location in dict.fromkeys(file.location for file in files):
+        file, taken = date_latest_snapshot([file for file in files if file.location == location], now)
+        named = parse_time_in_name(file.name) if taken.timestamp() == file.mtime else None
+        latest[location] = SnapshotSeen(
+            location,
             file.name,
-            taken,
+            # The server's clock limits what a wrong clock has put into the name.
+            min(taken.timestamp(), file.mtime) if file.is_in_bucket else taken.timestamp(),
             file.state is SnapshotState.WHOLE,
-            named=None if named == written else named.timestamp(),
+            named=named.timestamp() if named else None,
         )
     return latest
 

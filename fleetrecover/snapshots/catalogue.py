@@ -325,7 +325,7 @@ def is_series_of_one_cluster(name: str) -> bool:
     return bool(_RANCHER_WORD.match(name) or (name.startswith(K3S_PREFIX) and _UNIX.search(name)))
 
 
-def _latest_possible_time(file: SnapshotCopy) -> datetime:
+def latest_possible_time(file: SnapshotCopy) -> datetime:
     """Return the latest moment at which a snapshot can have been taken. A time without a zone may be west of UTC."""
     named = _read_name(file.name)
     if named is None or named.has_zone:
@@ -335,10 +335,10 @@ def _latest_possible_time(file: SnapshotCopy) -> datetime:
 
 def may_be_later(row: SnapshotRow, other: SnapshotRow) -> bool:
     """Return whether `row` may be the later snapshot, although its name does not say so."""
-    return row.time <= other.time <= min(map(_latest_possible_time, row.files))
+    return row.time <= other.time <= min(map(latest_possible_time, row.files))
 
 
-def find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[SnapshotCopy]:
+def _find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[SnapshotCopy]:
     """Return the files that are certainly older than another one by their names, however recently they were written.
 
     The revision cannot overrule this, because a copy of a snapshot from before a rebuild has the highest one.
@@ -346,7 +346,7 @@ def find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[S
     # A time in the future is a wrong clock's.
     past = [file for file in files if file.mtime <= now.timestamp() + CLOCK_SKEW]
     latest = max((min(file.time.timestamp(), file.mtime) for file in past), default=0)
-    return {file for file in past if _latest_possible_time(file).timestamp() < latest}
+    return {file for file in past if latest_possible_time(file).timestamp() < latest}
 
 
 def find_newest_in_order(
@@ -358,7 +358,7 @@ def find_newest_in_order(
     """Return this cluster's newest snapshot in one of `states`, by one witness."""
     own = [row for row in rows if row.state in states and not row.is_from_other_cluster]
     if order is AgeOrder.BY_FILE:
-        superseded = find_superseded_files((file for row in own for file in row.files), now)
+        superseded = _find_superseded_files((file for row in own for file in row.files), now)
         own = [row for row in own if not superseded.issuperset(row.files)]
     return max(own, key=age_sort_key(now, order), default=None)
 

@@ -111,20 +111,43 @@ def test_each_order_passes_over_its_own_damaged_and_foreign_snapshots(cluster):
     [
         pytest.param(20, 28, [], id="west of UTC"),
         pytest.param(26, 18, ["snapshot-old"], id="east of UTC"),
-        pytest.param(1, 25, [], id="a day apart"),
-        pytest.param(1, 26, ["snapshot-times-differ"], id="more than a day apart"),
+        pytest.param(1, 36, [], id="a copy that may be a day old"),
+        pytest.param(1, 38, ["snapshot-old"], id="a copy that is older"),
+        pytest.param(-1, 0.2, [], id="the storage's clock is ahead"),
         pytest.param(1, -48, ["snapshot-times-differ"], id="named for a later day"),
     ],
 )
-def test_check_goes_by_the_files_time(cluster, file_age, name_age, codes):
+def test_check_goes_by_the_files_time_as_far_as_a_time_zone_explains_it(cluster, file_age, name_age, codes):
     store(cluster, file_age, snapshot_at(10), stamp(cluster.now - name_age * HOUR, "etcd-%Y%m%d%H%M.db"))
     assert [finding.code for finding in cluster.check()] == codes
 
 
-def test_check_is_not_satisfied_by_a_new_copy_of_an_earlier_snapshot_of_the_same_job(cluster):
+@pytest.mark.parametrize("host", ["etcd1", "etcd2"])
+def test_check_is_not_satisfied_by_a_new_copy_of_an_earlier_snapshot(cluster, host):
     store(cluster, 72, snapshot_at(20))
-    store(cluster, 1, snapshot_at(10), stamp(cluster.now - 40 * DAY, "etcd-%Y%m%dT%H%M%SZ.db"))
+    store(cluster, 1, snapshot_at(10), stamp(cluster.now - 40 * DAY, "etcd-%Y%m%dT%H%M%SZ.db"), host)
     assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
+
+
+@pytest.mark.parametrize(
+    ("ages", "code"),
+    [
+        ((1, 1, 1), "snapshot-old"),
+        ((49, 1), "snapshot-old"),
+        ((25, 12, 1), "snapshot-old"),
+        ((25, 13, 1), "snapshot-times-differ"),
+    ],
+)
+def test_check_takes_a_date_for_a_fixed_one_if_it_was_written_on_three_occasions(cluster, ages, code):
+    for revision, (age, name) in enumerate(zip(ages, WEEK, strict=False), 1):
+        store(cluster, age, snapshot_at(revision), name)
+    assert [finding.code for finding in cluster.check()] == [code]
+
+
+def test_a_new_copy_of_an_earlier_snapshot_does_not_hide_that_the_latest_is_damaged(cluster):
+    store(cluster, 2, damaged(20), "etcd-%Y%m%d-%H%M%S.db")
+    store(cluster, 0.5, snapshot_at(10), stamp(cluster.now - 8 * HOUR, "etcd-%Y%m%d-%H%M%S.db"))
+    assert [finding.code for finding in cluster.check()] == ["snapshot-unproven"]
 
 
 def test_check_dates_a_new_copy_of_rkes_snapshot_by_its_name(cluster):
