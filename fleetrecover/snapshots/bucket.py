@@ -27,8 +27,8 @@ from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.snapshots.archive import MAX_SIZE
-from fleetrecover.snapshots.bucket_search import BucketSearch, rank_objects
-from fleetrecover.snapshots.catalogue import S3, AgeOrder, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.bucket_search import BucketSearch
+from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.store import (
     StoreError,
     fetch_and_inspect,
@@ -222,7 +222,10 @@ class BucketStore:
                         at = each["LastModified"].timestamp()
                         found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
         self.verified.forget_missing(self._place, {file.path for file in found})
-        return rank_objects(found, AgeOrder.BY_NAME)
+        # No snapshot was taken after its upload, whatever clock has named it.
+        return sorted(
+            found, key=lambda file: (min(file.time.timestamp(), file.mtime), file.time, file.mtime), reverse=True
+        )
 
     def _fetch_object_metadata(self, url: str) -> dict[str, str] | None:
         """Return an object's metadata, or None if it does not exist."""

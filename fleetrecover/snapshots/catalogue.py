@@ -60,7 +60,7 @@ _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
 
 
 class AgeOrder(Enum):
-    """The two witnesses of a snapshot's age. Neither decides alone: a name's date may be fixed, and a file may be a copy."""
+    """The two witnesses of a snapshot's age. Neither is proof: a name's date may be fixed, and a file may be a copy."""
 
     BY_NAME = auto()
     BY_FILE = auto()
@@ -206,7 +206,6 @@ class Catalogue:
     problems: tuple[tuple[str, str], ...] = ()
     _: KW_ONLY
     cut: tuple[str, ...] = ()  # the nodes of which only the newest files are listed
-    now: datetime = _END_OF_TIME  # a later time is a wrong clock's
 
     @property
     def newest_intact(self) -> SnapshotRow | None:
@@ -338,42 +337,15 @@ def may_be_later(row: SnapshotRow, other: SnapshotRow) -> bool:
     return row.time <= other.time <= min(map(latest_possible_time, row.files))
 
 
-def _find_superseded_files(files: Iterable[SnapshotCopy], now: datetime) -> set[SnapshotCopy]:
-    """Return the files that are certainly older than another one by their names, however recently they were written.
+def _find_newest_intact(rows: Sequence[SnapshotRow]) -> SnapshotRow | None:
+    """Return this cluster's newest intact snapshot. The rows are sorted by name, latest first.
 
-    The revision cannot overrule this, because a copy of a snapshot from before a rebuild has the highest one.
+    The revision decides only where the names leave the order open. Neither it nor a file's time may overrule a name, because
+    a copy of a snapshot from before a rebuild has both the highest revision and the latest file.
     """
-    # A time in the future is a wrong clock's.
-    past = [file for file in files if file.mtime <= now.timestamp() + CLOCK_SKEW]
-    latest = max((min(file.time.timestamp(), file.mtime) for file in past), default=0)
-    return {file for file in past if latest_possible_time(file).timestamp() < latest}
-
-
-def find_newest_in_order(
-    rows: Iterable[SnapshotRow],
-    now: datetime,
-    order: AgeOrder,
-    states: Sequence[SnapshotState] = (SnapshotState.WHOLE,),
-) -> SnapshotRow | None:
-    """Return this cluster's newest snapshot in one of `states`, by one witness."""
-    own = [row for row in rows if row.state in states and not row.is_from_other_cluster]
-    if order is AgeOrder.BY_FILE:
-        superseded = _find_superseded_files((file for row in own for file in row.files), now)
-        own = [row for row in own if not superseded.issuperset(row.files)]
-    return max(own, key=age_sort_key(now, order), default=None)
-
-
-def _find_newest_intact(rows: Sequence[SnapshotRow], now: datetime) -> SnapshotRow | None:
-    """Return this cluster's newest intact snapshot. Among those that may be the newest, the revision decides.
-
-    No others are compared, because after a restore an old snapshot can have the highest revision of all.
-    """
-    by_name, by_file = (find_newest_in_order(rows, now, order) for order in AgeOrder)
-    if by_name is None:
-        return None
     intact = [row for row in rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
-    candidates = [by_name, *(row for row in intact if row is by_file or may_be_later(row, by_name))]
-    return max(candidates, key=lambda row: row.first_copy.revision or 0)
+    candidates = [row for row in intact if row is intact[0] or may_be_later(row, intact[0])]
+    return max(candidates, key=lambda row: row.first_copy.revision or 0, default=None)
 
 
 def describe_cut_listing(nodes: Sequence[str]) -> str:
@@ -403,11 +375,11 @@ def make_catalogue(
     for number, file in enumerate(files):
         key = (file.identity, file.state) if file.identity else number
         groups.setdefault(key, []).append(file)
-    now = now or _END_OF_TIME
-    rows = sorted((SnapshotRow(tuple(group)) for group in groups.values()), key=age_sort_key(now), reverse=True)
-    newest = _find_newest_intact(rows, now)
+    age = age_sort_key(now or _END_OF_TIME)
+    rows = sorted((SnapshotRow(tuple(group)) for group in groups.values()), key=age, reverse=True)
+    newest = _find_newest_intact(rows)
     done = tuple(SnapshotRow(row.files, row is newest, estimate_restore_loss(row, best)) for row in rows)
-    return Catalogue(done, best, tuple(problems), now=now)
+    return Catalogue(done, best, tuple(problems))
 
 
 def estimate_restore_loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
@@ -445,33 +417,18 @@ def select_snapshot(catalogue: Catalogue, wanted: str) -> SnapshotRow:
         )
         or (len(name) >= 8 and row.first_copy.identity.startswith(name))
     ]
-    if not matching and wanted == _LATEST and (latest := _select_latest(catalogue)) is not None:
-        return latest
+    if not matching and wanted == _LATEST:
+        candidates = (SnapshotState.WHOLE, SnapshotState.NOT_READ)
+        newest = next(
+            (row for row in catalogue.rows if row.state in candidates and not row.is_from_other_cluster), None
+        )
+        if newest is not None and newest.state is SnapshotState.WHOLE:
+            newest = _find_newest_intact(catalogue.rows)
+        matching = [row for row in catalogue.rows if newest is not None and row.names[0] == newest.names[0]]
     if not matching:
         raise InputError(
             _("there is no snapshot called {name}", name=wanted), hint=_suggest_similar_names(catalogue, name)
         )
-    return _select_best_copy(matching, wanted)
-
-
-def _select_latest(catalogue: Catalogue) -> SnapshotRow | None:
-    """Return the latest snapshot, or a row that has to be read before the latest is known."""
-    states = (SnapshotState.WHOLE, SnapshotState.NOT_READ)
-    by_order = [find_newest_in_order(catalogue.rows, catalogue.now, order, states) for order in AgeOrder]
-    if by_order[0] is not None and by_order[0].state is SnapshotState.WHOLE:
-        by_order[0] = _find_newest_intact(catalogue.rows, catalogue.now)
-    candidates = []
-    for newest in filter(None, by_order):
-        namesakes = [row for row in catalogue.rows if row.names[0] == newest.names[0]]
-        candidate = _select_best_copy(namesakes, _LATEST)
-        if candidate.state is SnapshotState.NOT_READ:
-            return candidate
-        candidates.append(candidate)
-    return max(candidates, key=lambda row: row.first_copy.revision or 0, default=None)
-
-
-def _select_best_copy(matching: Sequence[SnapshotRow], wanted: str) -> SnapshotRow:
-    """Return the row with the most data among those of one name. Raises Refused if all are damaged."""
     usable = (SnapshotState.WHOLE, SnapshotState.NOT_READ, SnapshotState.UNCHECKED)  # the last two are checked later
     whole = next((rows for state in usable if (rows := [row for row in matching if row.state is state])), None)
     if not whole:
@@ -610,7 +567,7 @@ def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Find
     if not log_readable:
         if (newer := _newer_database_finding(row, catalogue.best)) is not None:
             return newer
-        latest = catalogue.newest_intact or row
+        latest = row if _is_last_of_fixed_date(row, whole) else whole[0]  # the rows are sorted newest first
         if latest.first_copy.revision == row.first_copy.revision:
             return RESTORE_INSTEAD.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
         command = Rerun(("snapshot", "restore", latest.names[0]))
@@ -631,6 +588,13 @@ def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Find
             restore=restore,
         )
     return None
+
+
+def _is_last_of_fixed_date(row: SnapshotRow, rows: Sequence[SnapshotRow]) -> bool:
+    """Return whether `row` was written last among the newest rows, whose names have one date and no number that orders them."""
+    tied = [each for each in rows if each.time == rows[0].time]
+    is_numbered = len({series_of_name(each.names[0]) for each in tied}) == 1
+    return not is_numbered and row is max(tied, key=lambda each: each.time_in(AgeOrder.BY_FILE))
 
 
 def _newer_database_finding(row: SnapshotRow, best: LatestData | None) -> Finding | None:

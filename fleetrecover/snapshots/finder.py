@@ -25,9 +25,7 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotCopy,
     SnapshotRow,
     SnapshotState,
-    age_sort_key,
     describe_listing_problems,
-    find_newest_in_order,
     make_catalogue,
     parse_time_in_name,
     select_snapshot,
@@ -99,8 +97,6 @@ class SnapshotFinder:
         found = self._open_candidates(found, listed)
         row = select_snapshot(found, noted if noted and _has_identity(found, noted) else listed)
         self._name_damaged_better_copies(found, listed, row)
-        if listed == "latest":
-            self._name_later_file_with_old_date(found, row)
         bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
         if bucket is not None and self.survey is not None and is_unread_latest(row, listed):
             latest = fetch_latest_of_cluster(found, self.survey, bucket, directory, self.events)
@@ -170,21 +166,6 @@ class SnapshotFinder:
                         reason=file.reason,
                     )
                 )
-
-    def _name_later_file_with_old_date(self, found: Catalogue, chosen: SnapshotRow) -> None:
-        """Report the last file written, if only its name's date has ruled it out. That date may be a cluster's."""
-        intact = [row for row in found.rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
-        last = max(intact, key=age_sort_key(found.now, AgeOrder.BY_FILE), default=chosen)
-        has_more_data = chosen in intact and (last.first_copy.revision or 0) > (chosen.first_copy.revision or 0)
-        if has_more_data and last.time < chosen.time:
-            self.events.note(
-                _(
-                    "skipped {name} on {places} for the old date in its name, although it was written later and has a "
-                    "higher revision. If it is not a copy of an old snapshot, give its name instead of `latest`",
-                    name=last.names[0],
-                    places=", ".join(last.places),
-                )
-            )
 
     def _fetch_best_if_intact(self, found: Catalogue, wanted: str, directory: Path) -> Obtained | None:
         """Fetch the file that is selected if all of its name are intact. None if the nodes have to verify them first.
@@ -259,7 +240,8 @@ class SnapshotFinder:
                 hint=_("run the same command again"),
             )
         files = [file for row in (*opened.rows, *found.rows) for file in row.files if file not in due]
-        return replace(found, rows=make_catalogue(files, now=found.now).rows)
+        now = furthest_ahead_clock_time(self.survey) if self.survey is not None else None
+        return replace(found, rows=make_catalogue(files, now=now).rows)
 
 
 def _unopened_node_files(found: Catalogue) -> list[SnapshotCopy]:
@@ -268,15 +250,10 @@ def _unopened_node_files(found: Catalogue) -> list[SnapshotCopy]:
 
 def _next_possible_original(found: Catalogue) -> SnapshotCopy | None:
     """Return the newest unopened file, if the latest snapshot may be or is a copy of an older one, whose time then counts."""
-    unopened = [SnapshotRow((file,)) for file in _unopened_node_files(found)]
-    for order in AgeOrder:
-        newest, age = find_newest_in_order(found.rows, found.now, order), age_sort_key(found.now, order)
-        if newest is None or not unopened:
-            return None
-        row = max(unopened, key=age)
-        if age(row) >= age(newest) or not any(map(parse_time_in_name, newest.names)):
-            return row.first_copy
-    return None
+    newest, file = found.newest_intact, next(iter(_unopened_node_files(found)), None)
+    if newest is None or file is None:
+        return None
+    return file if file.time >= newest.time or not any(map(parse_time_in_name, newest.names)) else None
 
 
 def _has_identity(found: Catalogue, identity: str | None) -> bool:

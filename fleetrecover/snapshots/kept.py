@@ -110,7 +110,7 @@ def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, h
     )
     ahead: dict[str, SnapshotCopy] = {}
     for order in AgeOrder:
-        opened = store.open_newest(replace(listed, files=unkept), len(unkept), [order])
+        opened = store.open_newest(replace(listed, files=unkept), len(unkept), order)
         ahead |= {file.path: file for file in _take_while_ahead(survey, opened, marks)}
     return sorted(ahead.values(), key=lambda file: file.revision or 0, reverse=True)
 

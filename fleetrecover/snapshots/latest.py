@@ -36,28 +36,22 @@ def is_unread_latest(row: SnapshotRow, wanted: str) -> bool:
 def fetch_latest_of_cluster(
     catalogue: Catalogue, survey: Survey, bucket: BucketStore, directory: Path, events: Events
 ) -> Obtained | SnapshotRow:
-    """Fetch the cluster's latest intact object, or return the row of a later snapshot that is still to be fetched.
+    """Fetch the cluster's latest intact object, or return the row of a later snapshot that is stored elsewhere.
 
     Raises InputError if there is neither. Raises Refused if an object cannot be downloaded, since it may be the latest.
     """
     row = select_snapshot(catalogue, _LATEST)
     while is_unread_latest(row, _LATEST):
-        file = row.first_copy
         try:
-            fetched = _fetch_if_ours_and_intact(bucket, file, survey, directory)
+            fetched = _fetch_if_ours_and_intact(bucket, row.first_copy, survey, directory)
         except StoreError as error:
             raise Refused.with_nothing_changed(error.message, hint=error.hint) from error
-        catalogue = replace(catalogue, rows=tuple(other for other in catalogue.rows if other is not row))
         if isinstance(fetched, Obtained):
-            # The other order may have another candidate. A database without a checksum competes like a snapshot.
-            read = SnapshotRow((replace(file, state=SnapshotState.WHOLE, revision=fetched.content.revision),))
-            catalogue = replace(catalogue, rows=(read, *catalogue.rows))
-            if select_snapshot(catalogue, _LATEST) is read:
-                return fetched
-        else:
-            events.note(_("skipped {path}: {reason}", path=file.path, reason=fetched))
-        if fetched is _FOREIGN and is_series_of_one_cluster(file.name):
-            catalogue = _without_unread_objects(catalogue, series_of_name(file.name))
+            return fetched
+        events.note(_("skipped {path}: {reason}", path=row.first_copy.path, reason=fetched))
+        catalogue = replace(catalogue, rows=tuple(other for other in catalogue.rows if other is not row))
+        if fetched is _FOREIGN and is_series_of_one_cluster(row.first_copy.name):
+            catalogue = _without_unread_objects(catalogue, series_of_name(row.first_copy.name))
         try:
             row = select_snapshot(catalogue, _LATEST)
         except InputError as error:

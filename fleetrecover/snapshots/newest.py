@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from datetime import datetime, timedelta
-from functools import cache
 
 from fleetrecover.snapshots.catalogue import (
     AHEAD,
@@ -21,7 +20,9 @@ _COPYING = timedelta(hours=12)
 """The time within which several files count as copied on one occasion."""
 
 
-def sort_newest_first(files: Iterable[SnapshotCopy], now: datetime, order: AgeOrder) -> list[SnapshotCopy]:
+def sort_newest_first(
+    files: Iterable[SnapshotCopy], now: datetime, order: AgeOrder = AgeOrder.BY_NAME
+) -> list[SnapshotCopy]:
     """Return the files as `age_sort_key` ranks their rows."""
     age = age_sort_key(now, order)
     return sorted(files, key=lambda file: (age(SnapshotRow((file,))), file.mtime), reverse=True)
@@ -33,7 +34,7 @@ def date_latest_snapshot(files: Collection[SnapshotCopy], now: datetime) -> tupl
     A new copy of an old snapshot must not hide that the backups have stopped. So a file's time overrules its name only if
     files got that date on three later occasions, as from a job with the cluster's date in its names.
     """
-    latest = sort_newest_first(files, now, AgeOrder.BY_NAME)[0]
+    latest = sort_newest_first(files, now)[0]
     same_day = {file.time_in(AgeOrder.BY_FILE): file for file in files if file.time.date() == latest.time.date()}
     late = sorted(written for written, file in same_day.items() if written > latest_possible_time(file))
     if any(late[0] + _COPYING <= written <= late[-1] - _COPYING for written in late):
@@ -43,37 +44,22 @@ def date_latest_snapshot(files: Collection[SnapshotCopy], now: datetime) -> tupl
 
 
 def open_newest_snapshots(
-    files: Collection[SnapshotCopy],
+    files: Iterable[SnapshotCopy],
     now: datetime,
     open_file: Callable[[SnapshotCopy], SnapshotCopy],
     count: int = 1,
     *,
     usable: Collection[SnapshotState] = _UNDAMAGED,
-    orders: Iterable[AgeOrder] = AgeOrder,
+    order: AgeOrder = AgeOrder.BY_NAME,
 ) -> Iterator[SnapshotCopy]:
-    """Open the files newest first, and yield the snapshots until each order has `count` `usable` ones, and no later one.
+    """Open the files newest first, and yield the snapshots until `count` of them are `usable`, and none left can be newer.
 
     Damaged snapshots are yielded too. A file without a database is yielded only if it is named like a usable snapshot,
     for then its job has failed. Any other, such as a checksum or a log, is skipped.
     """
-    open_once = cache(open_file)
-    yielded: set[SnapshotCopy] = set()
-    for order in orders:
-        for opened in _open_until_enough(sort_newest_first(files, now, order), open_once, count, usable):
-            if opened not in yielded:
-                yielded.add(opened)
-                yield opened
-
-
-def _open_until_enough(
-    ranked: Iterable[SnapshotCopy],
-    open_file: Callable[[SnapshotCopy], SnapshotCopy],
-    count: int,
-    usable: Collection[SnapshotState],
-) -> Iterator[SnapshotCopy]:
     found: list[SnapshotRow] = []
     others: dict[str, list[SnapshotCopy]] = {}
-    for file in ranked:
+    for file in sort_newest_first(files, now, order):
         if len(found) >= count and not (found and may_be_later(SnapshotRow((file,)), found[0])):
             continue
         opened = open_file(file)

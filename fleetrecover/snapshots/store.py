@@ -4,7 +4,7 @@ import operator
 import posixpath
 import shutil
 import threading
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import UTC, datetime
@@ -319,7 +319,7 @@ class HostStore:
         return found
 
     def open_newest(
-        self, directory: commands.SnapshotDirectory, count: int, orders: Iterable[AgeOrder] = AgeOrder
+        self, directory: commands.SnapshotDirectory, count: int, order: AgeOrder = AgeOrder.BY_NAME
     ) -> Iterator[SnapshotCopy]:
         """Inspect the directory's files as `open_newest_snapshots` does, while the caller asks for more."""
         reader = NodeReader(self.host, self.transport)
@@ -327,10 +327,9 @@ class HostStore:
         originals = {(file.size, file.mtime) for file in directory.files if not file.is_kept}
         distinct = [file for file in directory.files if not (file.is_kept and (file.size, file.mtime) in originals)]
         by_path = {file.path: file for file in distinct}
-        # A directory full of other files must not delay a recovery from a WAL.
-        depth = None if self.above is None else count + _HEADS
-        rows = [self._unopened_row(file) for file in distinct]
-        ranked = list(dict.fromkeys(row for order in AgeOrder for row in sort_newest_first(rows, now, order)[:depth]))
+        ranked = sort_newest_first(map(self._unopened_row, distinct), now, order)
+        if self.above is not None:
+            ranked = ranked[: count + _HEADS]  # a directory full of other files must not delay a recovery from a WAL
         places = {row.path: place for place, row in enumerate(ranked)}
         useless: list[SnapshotCopy] = []
         if self.above is not None:
@@ -350,7 +349,7 @@ class HostStore:
                 useless.append(opened)
             return opened
 
-        return open_newest_snapshots(ranked, now, open_file, count, orders=orders)
+        return open_newest_snapshots(ranked, now, open_file, count, order=order)
 
     def _prefetch_for_peeks(self, reader: NodeReader, files: Sequence[commands.SnapshotFile]) -> None:
         unseen = [file for file in files if self._cache_key(file) not in self.cache.peeked]

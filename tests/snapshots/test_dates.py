@@ -203,3 +203,8 @@ def test_hosts_keep_their_own_latest_only_if_each_has_a_name_that_the_other_lack
     assert len(expired([first, second, third, on_etcd2[1]], 1)) == 2
     renamed = replace(on_etcd2[1], name="etcd-20270112-0201.db")
     assert expired([first, second, third, renamed], 1) == [first.name]
+
+
+def test_snapshots_without_a_date_do_not_displace_the_one_of_an_upgrade():
+    nightly = [file(f"nightly-{day}.db", f"{day}T02:00", revision=day) for day in (17, 18, 19)]
+    assert expired([file("upgrade-20270104.db", "04T12:00"), *nightly], 2) == ["nightly-17.db"]

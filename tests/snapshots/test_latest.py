@@ -30,11 +30,12 @@ THEIRS = snapshot_at(99, "https://10.9.9.9:2380", member_id=77)
         pytest.param(8, "", 20, True, id="east"),
         pytest.param(-8, "", 20, True, id="west"),
         pytest.param(-8, "", 5, False, id="copied today"),
-        pytest.param(-48, "", 20, True, id="fixed date"),
-        pytest.param(8, "Z", 20, True, id="local time called UTC"),
+        pytest.param(-48, "", 20, False, id="from before a rebuild"),
     ],
 )
-def test_a_file_just_written_is_the_latest_if_it_has_the_higher_revision(hours_in_name, zone, revision, is_latest):
+def test_a_file_just_written_is_the_latest_if_a_time_zone_and_its_revision_allow_it(
+    hours_in_name, zone, revision, is_latest
+):
     name = f"nightly-{NOW + timedelta(hours=hours_in_name):%Y%m%d-%H%M%S}{zone}"
     written = replace(file("etcd1", name), mtime=NOW.timestamp(), revision=revision)
     an_hour_ago = replace(file("etcd1", "2026-02-28T23:00:00Z_etcd"), revision=10)
@@ -100,18 +101,11 @@ def test_latest_skips_later_objects_that_are_not_ours_and_intact(
     assert fetch_revision(survey, tmp_path) == expected
 
 
-@pytest.mark.parametrize(("by_name", "by_upload"), [(10, 20), (20, 10)])
-def test_in_a_bucket_the_revision_decides_between_the_latest_name_and_the_latest_upload(
-    survey, tmp_path, monkeypatch, by_name, by_upload
-):
+def test_in_a_bucket_a_later_upload_does_not_overrule_the_names(survey, tmp_path, monkeypatch):
     bucket = MemoryBucket(monkeypatch)
-    bucket.add("etcd-20260101.db", snapshot_at(30), at=NOW.timestamp() - 2)
-    bucket.add("etcd-20260103-1000.db", snapshot_at(by_name), at=NOW.timestamp() - 1)
-    bucket.add("etcd-20260103-0400.db", snapshot_at(by_upload), at=NOW.timestamp())
-    assert fetch_revision(survey, tmp_path) == 20
-    assert (tmp_path / "snapshot.db").read_bytes() == snapshot_at(20)
-    found = list_snapshots(replace(survey.fleet, s3=SETTINGS), LocalTransport(), survey=survey, newest=1, losses=False)
-    assert (len(found.rows), found.newest_intact.first_copy.revision) == (2, 20)
+    bucket.add("etcd-20260103-080000.db", snapshot_at(500), at=NOW.timestamp() - 1)
+    bucket.add("etcd-20260103-020000.db", snapshot_at(9000), at=NOW.timestamp())
+    assert fetch_revision(survey, tmp_path) == 500
 
 
 def test_another_clusters_object_is_fetched_only_by_name(survey, tmp_path, monkeypatch):

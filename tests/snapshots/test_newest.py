@@ -74,7 +74,7 @@ WEEK = [f"k8s-20240115-{day}.db" for day in ("Tue", "Wed", "Thu", "Fri")]
     "names",
     [
         pytest.param(WEEK, id="weekdays"),
-        pytest.param([f"k8s-20240115-00{count}.db" for count in range(57, 62)], id="counter"),
+        pytest.param([f"k8s-20240115-00{count}.db" for count in range(51, 56)], id="counter"),
         pytest.param(["k8s-20240115-etcd-%Y%m%d%H%M%S.db"] * 3, id="two dates"),
     ],
 )
@@ -88,16 +88,31 @@ def test_a_fixed_date_in_the_names_hides_the_latest_from_no_command(cluster, nam
     assert f"{latest} on etcd1 was written at 2027-01-15 07:00:00 UTC, but its name says 2024-01-15" in note.message
 
 
-@pytest.mark.parametrize(("revision", "is_named"), [(20, True), (5, False)])
-def test_latest_names_a_later_file_with_more_data_that_it_skips_for_its_date(cluster, revision, is_named):
-    store(cluster, 200, snapshot_at(10), "before-upgrade.db")
-    skipped = store(cluster, 1, snapshot_at(revision), WEEK[0])
-    chosen, notes = fetch(cluster, "latest")
-    assert (chosen, [f"skipped {skipped} on etcd1" in note for note in notes]) == (10, [True] * is_named)
-    assert fetch(cluster, skipped) == (revision, [])
+def test_a_copy_under_a_name_without_a_date_is_as_old_as_its_original(cluster):
+    store(cluster, 800, snapshot_at(9000))
+    store(cluster, 6, snapshot_at(500))
+    store(cluster, 0.1, snapshot_at(9000), "restore.db")
+    assert fetch(cluster, "latest") == (500, [])
 
 
-def test_each_order_passes_over_its_own_damaged_and_foreign_snapshots(cluster):
+@pytest.mark.parametrize(
+    ("earlier", "later", "written"),
+    [
+        pytest.param("etcd-20260101-020000.db", "etcd-20260101-080000.db", 7, id="six hours apart"),
+        pytest.param("etcd-20260101-020000.db", "etcd-20260101-080000.db", 0.1, id="copied back"),
+        pytest.param("k8s-20240115-a17.db", "k8s-20240115-a18.db", 0.1, id="numbered, and copied back"),
+        pytest.param("k8s-20240115-Tue.db", "k8s-20240115-Wed.db", 7, id="fixed date"),
+    ],
+)
+def test_recover_advises_the_later_snapshot_and_names_the_one_from_before_a_rebuild(cluster, earlier, later, written):
+    store(cluster, written, snapshot_at(9000), earlier)
+    store(cluster, 1, snapshot_at(500), later)
+    advice = cluster.advice()
+    assert earlier in advice.message
+    assert fetch(cluster, shlex.split(advice.advice.split("`")[1])[-1])[0] == 500
+
+
+def test_among_names_of_one_date_latest_passes_over_damaged_and_foreign_snapshots(cluster):
     store(cluster, 50, snapshot_at(10), "etcd-20260101-d.db")
     store(cluster, 27, snapshot_at(20), "etcd-20260101-c.db")
     store(cluster, 14, snapshot_at(99, "https://10.9.9.9:2380", member_id=77), "etcd-20260101-b.db")
