@@ -16,7 +16,6 @@ from fleetrecover.util.timestamps import format_utc_timestamp, parse_iso_timesta
 
 OLDEST = 25 * 3600.0
 """The greatest acceptable age in seconds. RKE takes a snapshot every 12 h by default, and a nightly job every 24 h."""
-_DAY = 86400
 RKE_SERIES = re.compile(r"\d{4}-\d\d-\d\dT.*_etcd(\.zip|\.gz)?")
 RANCHER_SERIES = re.compile(r"c-[a-z0-9]+-r[ls]?-.*")
 """The names of the recurring snapshots that RKE and Rancher take on every member."""
@@ -170,8 +169,8 @@ def _age_of(survey: Survey, seen: SnapshotSeen) -> float:
 
 
 def _differing_times_findings(seen: SnapshotSeen) -> Iterator[Finding]:
-    """Yield a note if no time zone explains a name's date. The file may then be a new copy of an old snapshot."""
-    if seen.named is not None and seen.taken is not None and abs(seen.taken - seen.named) > _DAY:
+    """Yield a note if the file's time has overruled its name. The file may then be a new copy of an old snapshot."""
+    if seen.named is not None and seen.taken is not None:
         yield _TIMES_DIFFER.build_finding(
             None,
             name=seen.name,

@@ -34,10 +34,11 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotCopy,
     SnapshotState,
     describe_listing_problems,
-    parse_time_in_name,
+    find_last_of_fixed_date,
+    has_time_without_zone,
 )
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
-from fleetrecover.snapshots.newest import date_latest_snapshot
+from fleetrecover.snapshots.newest import sort_newest_first
 from fleetrecover.snapshots.reach import probe_history_reach
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.symptoms import flush_times_probe
@@ -152,20 +153,24 @@ def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[s
     """Return this cluster's latest snapshot on each host and in the bucket."""
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files = [file for file in files if not _is_being_written(survey, file)]
-    now = furthest_ahead_clock_time(survey)
-    latest = {}
-    for location in dict.fromkeys(file.location for file in files):
-        file, taken = date_latest_snapshot([file for file in files if file.location == location], now)
-        named = parse_time_in_name(file.name) if taken.timestamp() == file.mtime else None
-        latest[location] = SnapshotSeen(
-            location,
-            file.name,
-            # The server's clock limits what a wrong clock has put into the name.
-            min(taken.timestamp(), file.mtime) if file.is_in_bucket else taken.timestamp(),
-            file.state is SnapshotState.WHOLE,
-            named=named.timestamp() if named else None,
-        )
-    return latest
+    newest_first = sort_newest_first(files, furthest_ahead_clock_time(survey))
+    return {
+        location: _date_latest_snapshot(survey, [file for file in newest_first if file.location == location])
+        for location in dict.fromkeys(file.location for file in reversed(newest_first))
+    }
+
+
+def _date_latest_snapshot(survey: Survey, newest_first: Sequence[SnapshotCopy]) -> SnapshotSeen:
+    """Return one place's latest snapshot. Its name dates it, so that a new copy cannot hide that the backups have stopped."""
+    file = newest_first[0]
+    taken, named = file.time.timestamp(), None
+    if (last := find_last_of_fixed_date(newest_first, file.time)) is not None:
+        file, taken, named = last, last.mtime, taken
+    elif file.node is None:  # the server's clock limits what a wrong clock has put into the name
+        taken = min(taken, file.mtime)
+    elif has_time_without_zone(file.name):  # west of UTC, a local time looks older than it is
+        taken = min(taken + max(0, -survey.node(file.node).utc_offset), file.mtime)
+    return SnapshotSeen(file.location, file.name, taken, file.state is SnapshotState.WHOLE, named=named)
 
 
 @dataclass(frozen=True)

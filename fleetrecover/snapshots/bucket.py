@@ -223,9 +223,7 @@ class BucketStore:
                         found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
         self.verified.forget_missing(self._place, {file.path for file in found})
         # No snapshot was taken after its upload, whatever clock has named it.
-        return sorted(
-            found, key=lambda file: (min(file.time.timestamp(), file.mtime), file.time, file.mtime), reverse=True
-        )
+        return sorted(found, key=lambda file: (min(file.time.timestamp(), file.mtime), file.time), reverse=True)
 
     def _fetch_object_metadata(self, url: str) -> dict[str, str] | None:
         """Return an object's metadata, or None if it does not exist."""

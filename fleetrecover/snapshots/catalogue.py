@@ -54,6 +54,8 @@ _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
 _FURTHEST_EAST = timedelta(hours=14)
+_COPYING = timedelta(hours=12)
+"""The time within which several files count as copied on one occasion."""
 AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -300,6 +302,12 @@ def date_by_name(name: str, mtime: float) -> datetime | None:
     return named.start
 
 
+def has_time_without_zone(name: str) -> bool:
+    """Return whether the time in a name may be a local one."""
+    named = _read_name(name)
+    return named is not None and not named.has_zone
+
+
 @lru_cache(maxsize=4 * MAX_FILES)
 def _has_exact_time(name: str) -> bool:
     return _EXACT_NAME.fullmatch(strip_archive_suffix(name)) is not None
@@ -329,23 +337,37 @@ def latest_possible_time(file: SnapshotCopy) -> datetime:
     named = _read_name(file.name)
     if named is None or named.has_zone:
         return file.time
-    return min(datetime.fromtimestamp(file.mtime, UTC), file.time + _FURTHEST_WEST)
+    return min(datetime.fromtimestamp(file.mtime, UTC), named.start + named.span + _FURTHEST_WEST)
 
 
-def may_be_later(row: SnapshotRow, other: SnapshotRow) -> bool:
-    """Return whether `row` may be the later snapshot, although its name does not say so."""
-    return row.time <= other.time <= min(map(latest_possible_time, row.files))
+def _is_newer_despite_name(row: SnapshotRow, other: SnapshotRow) -> bool:
+    """Return whether `row` only looks older than `other`, because its name has a local time west of UTC."""
+    file = row.first_copy
+    if not has_time_without_zone(file.name) or row.time > other.time:
+        return False
+    at_the_latest = min(latest_possible_time(file), row.time + _FURTHEST_WEST)
+    # A copy of an old snapshot has a late file too, so the revision decides.
+    return at_the_latest >= other.time and (file.revision or 0) > (other.first_copy.revision or 0)
 
 
 def _find_newest_intact(rows: Sequence[SnapshotRow]) -> SnapshotRow | None:
-    """Return this cluster's newest intact snapshot. The rows are sorted by name, latest first.
-
-    The revision decides only where the names leave the order open. Neither it nor a file's time may overrule a name, because
-    a copy of a snapshot from before a rebuild has both the highest revision and the latest file.
-    """
+    """Return this cluster's newest intact snapshot. The rows are sorted by time, latest first."""
     intact = [row for row in rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
-    candidates = [row for row in intact if row is intact[0] or may_be_later(row, intact[0])]
-    return max(candidates, key=lambda row: row.first_copy.revision or 0, default=None)
+    if not intact:
+        return None
+    newer = [row for row in intact if _is_newer_despite_name(row, intact[0])]
+    return max(newer, key=lambda row: row.first_copy.revision or 0, default=intact[0])
+
+
+def find_last_of_fixed_date(files: Iterable[SnapshotCopy], time: datetime) -> SnapshotCopy | None:
+    """Return the last file written among those whose names give `time`, if a job seems to keep writing that date.
+
+    That takes files from three occasions, because old snapshots that are copied back get new times too.
+    """
+    by_time = {file.time_in(AgeOrder.BY_FILE): file for file in files if file.time == time}
+    late = sorted(written for written, file in by_time.items() if written > latest_possible_time(file))
+    is_fixed = any(late[0] + _COPYING <= written <= late[-1] - _COPYING for written in late)
+    return by_time[late[-1]] if is_fixed else None
 
 
 def describe_cut_listing(nodes: Sequence[str]) -> str:
@@ -486,6 +508,15 @@ RESTORE_LATEST = RESTORE_INSTEAD.with_wording(
     N_("to restore the latest, run `{restore}`"),
 )
 
+_RESTORE_LAST_WRITTEN = RESTORE_INSTEAD.with_wording(
+    N_(
+        "no WAL is readable. The latest snapshots have one date in their names. The last one written, which also has the "
+        "highest revision, is {snapshot}. If that is a copy of an older snapshot, choose another from "
+        "`fleetrecover snapshot list`"
+    ),
+    "{restore}",
+)
+
 _RESTORE_COPY = RESTORE_INSTEAD.with_wording(
     N_("no WAL is readable; the latest backup is a copy of a database without a checksum: {snapshot}"),
     N_("to check every page and restore it, run `{restore}`"),
@@ -567,9 +598,13 @@ def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Find
     if not log_readable:
         if (newer := _newer_database_finding(row, catalogue.best)) is not None:
             return newer
-        latest = row if _is_last_of_fixed_date(row, whole) else whole[0]  # the rows are sorted newest first
+        latest = whole[0]  # the rows are sorted newest first
         if latest.first_copy.revision == row.first_copy.revision:
             return RESTORE_INSTEAD.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
+        # Names that differ only in their numbers have an order. Weekdays have none.
+        is_numbered = series_of_name(row.names[0]) == series_of_name(latest.names[0])
+        if not is_numbered and find_last_of_fixed_date((each.first_copy for each in whole), latest.time) in row.files:
+            return _RESTORE_LAST_WRITTEN.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
         command = Rerun(("snapshot", "restore", latest.names[0]))
         return RESTORE_LATEST.build_finding(
             None, latest=_describe_snapshot_row(latest), snapshot=_describe_snapshot_row(row), restore=command
@@ -588,13 +623,6 @@ def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Find
             restore=restore,
         )
     return None
-
-
-def _is_last_of_fixed_date(row: SnapshotRow, rows: Sequence[SnapshotRow]) -> bool:
-    """Return whether `row` was written last among the newest rows, whose names have one date and no number that orders them."""
-    tied = [each for each in rows if each.time == rows[0].time]
-    is_numbered = len({series_of_name(each.names[0]) for each in tied}) == 1
-    return not is_numbered and row is max(tied, key=lambda each: each.time_in(AgeOrder.BY_FILE))
 
 
 def _newer_database_finding(row: SnapshotRow, best: LatestData | None) -> Finding | None:

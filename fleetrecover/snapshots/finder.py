@@ -20,7 +20,6 @@ from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot_from_s3
 from fleetrecover.snapshots.catalogue import (
     S3,
-    AgeOrder,
     Catalogue,
     SnapshotCopy,
     SnapshotRow,
@@ -149,7 +148,7 @@ class SnapshotFinder:
             file = row.first_copy
             if row.state not in (SnapshotState.DAMAGED, SnapshotState.UNREADABLE) or row.is_from_other_cluster:
                 continue
-            is_later = wanted == "latest" and any(row.time_in(order) > chosen.time_in(order) for order in AgeOrder)
+            is_later = wanted == "latest" and row.time > chosen.time
             if is_later:
                 is_better = file.is_snapshot or series_of_name(file.name) == series
             else:

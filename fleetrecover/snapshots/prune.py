@@ -106,7 +106,8 @@ def select_expired_snapshots(
         retained |= _select_latest_of_each_series(intact, max(1, retain_count), period, now, order)
     # A date alone may be an upgrade's, so snapshots without one do not displace these.
     dated = [row for row in intact if any(parse_time_in_name(name) and not has_time_of_day(name) for name in row.names)]
-    retained |= _select_latest_of_each_series(dated, max(1, retain_count), period, now, AgeOrder.BY_FILE)
+    last_written = max((row.time_in(AgeOrder.BY_FILE) for row in dated), default=now)  # by any clock
+    retained |= _select_latest_of_each_series(dated, max(1, retain_count), period, last_written, AgeOrder.BY_FILE)
     # A wrong clock or a local time can make the snapshot with the latest data look old.
     current = [row for row in intact if row not in lost and row not in kept_by_runs]
     if current:

@@ -90,6 +90,11 @@ def test_every_name_outranks_a_later_copy_but_only_an_exact_one_lets_it_expire(n
     ]
 
 
+def test_the_revision_does_not_decide_between_names_without_a_time():
+    files = [file("before-rebuild.db", "12T02:00", revision=900), file("current.db", "12T02:00")]
+    assert select_snapshot(make_catalogue(files), "latest").first_copy == files[1]
+
+
 def test_a_higher_revision_does_not_count_unless_a_witness_calls_it_the_newest():
     """After a restore without a raise, the snapshots from before it have the highest revisions."""
     given_up, latest = file("etcd-20270111.db", "11T02:00", revision=900), file("etcd-20270112.db", "12T02:00")

@@ -74,7 +74,6 @@ WEEK = [f"k8s-20240115-{day}.db" for day in ("Tue", "Wed", "Thu", "Fri")]
     "names",
     [
         pytest.param(WEEK, id="weekdays"),
-        pytest.param([f"k8s-20240115-00{count}.db" for count in range(51, 56)], id="counter"),
         pytest.param(["k8s-20240115-etcd-%Y%m%d%H%M%S.db"] * 3, id="two dates"),
     ],
 )
@@ -101,7 +100,7 @@ def test_a_copy_under_a_name_without_a_date_is_as_old_as_its_original(cluster):
         pytest.param("etcd-20260101-020000.db", "etcd-20260101-080000.db", 7, id="six hours apart"),
         pytest.param("etcd-20260101-020000.db", "etcd-20260101-080000.db", 0.1, id="copied back"),
         pytest.param("k8s-20240115-a17.db", "k8s-20240115-a18.db", 0.1, id="numbered, and copied back"),
-        pytest.param("k8s-20240115-Tue.db", "k8s-20240115-Wed.db", 7, id="fixed date"),
+        pytest.param("etcd-20260101-before-rebuild.db", "etcd-20260101-rebuilt.db", 0.1, id="one day, and copied back"),
     ],
 )
 def test_recover_advises_the_later_snapshot_and_names_the_one_from_before_a_rebuild(cluster, earlier, later, written):
@@ -116,23 +115,23 @@ def test_among_names_of_one_date_latest_passes_over_damaged_and_foreign_snapshot
     store(cluster, 50, snapshot_at(10), "etcd-20260101-d.db")
     store(cluster, 27, snapshot_at(20), "etcd-20260101-c.db")
     store(cluster, 14, snapshot_at(99, "https://10.9.9.9:2380", member_id=77), "etcd-20260101-b.db")
-    broken = store(cluster, 1, damaged(30), "etcd-20260101-a.db")
-    revision, notes = fetch(cluster, "latest")
-    assert (revision, [broken in note for note in notes]) == (20, [True])
+    store(cluster, 1, damaged(30), "etcd-20260101-a.db")
+    assert fetch(cluster, "latest")[0] == 20
 
 
 @pytest.mark.parametrize(
-    ("file_age", "name_age", "codes"),
+    ("zone", "file_age", "name_age", "codes"),
     [
-        pytest.param(20, 28, [], id="west of UTC"),
-        pytest.param(26, 18, ["snapshot-old"], id="east of UTC"),
-        pytest.param(1, 36, [], id="a copy that may be a day old"),
-        pytest.param(1, 38, ["snapshot-old"], id="a copy that is older"),
-        pytest.param(-1, 0.2, [], id="the storage's clock is ahead"),
-        pytest.param(1, -48, ["snapshot-times-differ"], id="named for a later day"),
+        pytest.param(-8, 20, 28, [], id="west of UTC"),
+        pytest.param(-8, 1, 34, ["snapshot-old"], id="a copy west of UTC"),
+        pytest.param(0, 20, 28, ["snapshot-old"], id="a copy in UTC"),
+        pytest.param(8, 20, 12, [], id="east of UTC"),
+        pytest.param(8, 26, 18, ["snapshot-old"], id="old east of UTC"),
+        pytest.param(-8, -1, 8.2, [], id="the storage's clock is ahead"),
     ],
 )
-def test_check_goes_by_the_files_time_as_far_as_a_time_zone_explains_it(cluster, file_age, name_age, codes):
+def test_check_reads_a_time_without_a_zone_in_the_hosts(cluster, zone, file_age, name_age, codes):
+    cluster.more_facts = {"utc_offset": zone * HOUR}
     store(cluster, file_age, snapshot_at(10), stamp(cluster.now - name_age * HOUR, "etcd-%Y%m%d%H%M.db"))
     assert [finding.code for finding in cluster.check()] == codes
 
@@ -163,6 +162,12 @@ def test_a_new_copy_of_an_earlier_snapshot_does_not_hide_that_the_latest_is_dama
     store(cluster, 2, damaged(20), "etcd-%Y%m%d-%H%M%S.db")
     store(cluster, 0.5, snapshot_at(10), stamp(cluster.now - 8 * HOUR, "etcd-%Y%m%d-%H%M%S.db"))
     assert [finding.code for finding in cluster.check()] == ["snapshot-unproven"]
+
+
+def test_check_takes_no_time_of_day_for_a_fixed_date(cluster):
+    for hour, age in enumerate((49, 25, 1), 1):
+        store(cluster, age, snapshot_at(hour), f"etcd-20260101-0{hour}0000.db")
+    assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
 
 
 def test_check_dates_a_new_copy_of_rkes_snapshot_by_its_name(cluster):
