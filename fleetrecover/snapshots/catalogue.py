@@ -56,6 +56,8 @@ _FURTHEST_WEST = timedelta(hours=12)
 _FURTHEST_EAST = timedelta(hours=14)
 _COPYING = timedelta(hours=12)
 """The time within which several files count as copied on one occasion."""
+_JITTER = timedelta(minutes=5)
+"""By how much the runs of one job may differ in length."""
 AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -362,12 +364,15 @@ def _find_newest_intact(rows: Sequence[SnapshotRow]) -> SnapshotRow | None:
 def find_last_of_fixed_date(files: Iterable[SnapshotCopy], time: datetime) -> SnapshotCopy | None:
     """Return the last file written among those whose names give `time`, if a job seems to keep writing that date.
 
-    That takes files from three occasions, because old snapshots that are copied back get new times too.
+    Old snapshots that are copied back get new times too. So it takes files from three occasions, and the last one must
+    have been written at the same time of day as one on an earlier day.
     """
     by_time = {file.time_in(AgeOrder.BY_FILE): file for file in files if file.time == time}
     late = sorted(written for written, file in by_time.items() if written > latest_possible_time(file))
-    is_fixed = any(late[0] + _COPYING <= written <= late[-1] - _COPYING for written in late)
-    return by_time[late[-1]] if is_fixed else None
+    earlier = [written for written in late if written <= late[-1] - _COPYING]
+    has_three_occasions = any(written >= late[0] + _COPYING for written in earlier)
+    is_on_schedule = any((late[-1] - written + _JITTER) % _DAY <= 2 * _JITTER for written in earlier)
+    return by_time[late[-1]] if has_three_occasions and is_on_schedule else None
 
 
 def describe_cut_listing(nodes: Sequence[str]) -> str:

@@ -111,6 +111,12 @@ def test_recover_advises_the_later_snapshot_and_names_the_one_from_before_a_rebu
     assert fetch(cluster, shlex.split(advice.advice.split("`")[1])[-1])[0] == 500
 
 
+def test_a_snapshot_that_was_copied_back_among_a_jobs_files_is_not_advised(cluster):
+    for age, revision, day in ((49, 400, "Sat"), (25, 450, "Sun"), (1, 500, "Tue"), (0.5, 9000, "Fri")):
+        store(cluster, age, snapshot_at(revision), f"k8s-20240115-{day}.db")
+    assert fetch(cluster, shlex.split(cluster.advice().advice.split("`")[1])[-1])[0] == 500
+
+
 def test_among_names_of_one_date_latest_passes_over_damaged_and_foreign_snapshots(cluster):
     store(cluster, 50, snapshot_at(10), "etcd-20260101-d.db")
     store(cluster, 27, snapshot_at(20), "etcd-20260101-c.db")
@@ -150,9 +156,13 @@ def test_check_is_not_satisfied_by_a_new_copy_of_an_earlier_snapshot(cluster, ho
         ((49, 1), "snapshot-old"),
         ((25, 12, 1), "snapshot-old"),
         ((25, 13, 1), "snapshot-times-differ"),
+        ((49, 25, 0.92), "snapshot-times-differ"),
+        ((49, 25, 1.08), "snapshot-times-differ"),
+        ((49, 25, 0.9), "snapshot-old"),
+        ((49, 25, 1.1), "snapshot-old"),
     ],
 )
-def test_check_takes_a_date_for_a_fixed_one_if_it_was_written_on_three_occasions(cluster, ages, code):
+def test_check_takes_a_date_for_a_fixed_one_if_it_was_written_on_three_occasions_and_on_a_schedule(cluster, ages, code):
     for revision, (age, name) in enumerate(zip(ages, WEEK, strict=False), 1):
         store(cluster, age, snapshot_at(revision), name)
     assert [finding.code for finding in cluster.check()] == [code]
