@@ -61,7 +61,7 @@ def main() -> int:
         asked.seed,
         asked.jobs,
         asked.out,
-        asked.timeout,
+        asked.patience,
         frozenset(again),
         not asked.no_types,
         changed,
