@@ -43,7 +43,7 @@ def test_a_reseed_stays_within_its_round_trip_budget(
     assert report.outcome == "recovered"
     waited = [each for each, _ in groupby(row.named)]
     closed = max(number for number, each in enumerate(waited) if "mark-finished" in each)
-    comparing = waited[closed + 1 : -1]  # the last one releases the lock
+    comparing = [each for each in waited[closed + 1 :] if "schedule-status" not in each and "release-hold" not in each]
     budget = MOST + FOR_ROLLING_SNAPSHOTS + FOR_RETENTION + (0 if keep else FOR_THE_BUMP)
     assert len(waited) - len(comparing) <= budget, "\n".join(waited)
     # What it takes to compare the backups depends on how they differ. The survivor's alone needs no comparison.
