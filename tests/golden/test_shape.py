@@ -77,6 +77,9 @@ def test_the_first_command_of_next_does_not_lead_to_the_same_screen(group):
         line, clause = offered[0], " ".join(next_of(before).partition(offered[0])[0].split())
         if re.search(r"start (?:only )?n\d.*, then run:$", clause):
             world.power(hints.hosts_in(world, clause.rpartition("start ")[2])[0], "")
+        for names in re.findall(r"fix the login to ([^:]+):", clause):
+            for host in hints.hosts_in(world, names):
+                world.power(host, "")
         if not type_on_world(world, line):
             # A command that only looks again must follow something that the operator does.
             assert not line.startswith("fleetrecover diagnose") or clause.endswith("then run:"), before
