@@ -24,7 +24,6 @@ class SnapshotSeen:
     whole: bool = False
     late: str = ""
     _: KW_ONLY
-    named: float | None = None  # the time in its name, if `taken` is its file's
     is_scheduled: bool = False
     is_rolling_left_stopped: bool = False  # a run stopped RKE's snapshot container
 

@@ -12,7 +12,7 @@ from fleetrecover.language import N_, _, join_text
 from fleetrecover.runtime import runtime_of
 from fleetrecover.runtime.manual import start_instance_command
 from fleetrecover.steps import ROLLING
-from fleetrecover.util.timestamps import format_utc_timestamp, parse_iso_timestamp
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 OLDEST = 25 * 3600.0
 """The greatest acceptable age in seconds. RKE takes a snapshot every 12 h by default, and a nightly job every 24 h."""
@@ -66,14 +66,6 @@ _FROM_THE_FUTURE = SNAPSHOT_OLD.with_wording(
 _STOPPED_ON_MEMBER = SNAPSHOT_OLD.with_wording(
     N_("the snapshots of RKE or Rancher have stopped on {node}: its latest snapshot is {hours:,.0f} h old"),
     N_("check that host's disk, and the log of its snapshot container"),
-)
-
-_TIMES_DIFFER = FindingType(
-    "snapshot-times-differ",
-    Severity.INFO,
-    N_("{name} on {host} was written at {written}, but its name says {named}. This check goes by the file's time"),
-    "",
-    check="snapshots",
 )
 
 _ROLLING_STOPPED = FindingType(
@@ -168,18 +160,6 @@ def _age_of(survey: Survey, seen: SnapshotSeen) -> float:
     return age
 
 
-def _differing_times_findings(seen: SnapshotSeen) -> Iterator[Finding]:
-    """Yield a note if the file's time has overruled its name. The file may then be a new copy of an old snapshot."""
-    if seen.named is not None and seen.taken is not None:
-        yield _TIMES_DIFFER.build_finding(
-            None,
-            name=seen.name,
-            host=seen.node,
-            written=format_utc_timestamp(seen.taken),
-            named=format_utc_timestamp(seen.named),
-        )
-
-
 def _bucket_findings(survey: Survey, uploads: Sequence[SnapshotSeen]) -> Iterator[Finding]:
     if survey.fleet.s3 is None:
         return
@@ -187,7 +167,6 @@ def _bucket_findings(survey: Survey, uploads: Sequence[SnapshotSeen]) -> Iterato
     if latest is None:
         yield _NO_UPLOAD.build_finding(None, bucket=survey.fleet.s3.bucket)
         return
-    yield from _differing_times_findings(latest)
     if (age := _age_of(survey, latest)) > OLDEST:
         yield SNAPSHOT_OLD.build_finding(None, name=latest.name, host=latest.node, hours=age / 3600, advice=_UPLOAD)
 
@@ -208,7 +187,6 @@ def _node_findings(observed: Observed, files: Sequence[SnapshotSeen]) -> Iterato
         return
     ages = {seen: _age_of(survey, seen) for seen in files}
     newest = min(valid, key=lambda seen: (ages[seen] < 0, ages[seen]))
-    yield from _differing_times_findings(newest)
     if ages[newest] < 0:
         yield _FROM_THE_FUTURE.build_finding(None, name=newest.name, host=newest.node)
     elif ages[newest] > OLDEST:

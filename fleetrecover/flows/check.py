@@ -34,7 +34,6 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotCopy,
     SnapshotState,
     describe_listing_problems,
-    find_last_of_fixed_date,
     has_time_without_zone,
 )
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
@@ -153,24 +152,18 @@ def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[s
     """Return this cluster's latest snapshot on each host and in the bucket."""
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files = [file for file in files if not _is_being_written(survey, file)]
-    newest_first = sort_newest_first(files, furthest_ahead_clock_time(survey))
-    return {
-        location: _date_latest_snapshot(survey, [file for file in newest_first if file.location == location])
-        for location in dict.fromkeys(file.location for file in reversed(newest_first))
-    }
+    oldest_first = reversed(sort_newest_first(files, furthest_ahead_clock_time(survey)))
+    return {file.location: _date_snapshot(survey, file) for file in oldest_first}
 
 
-def _date_latest_snapshot(survey: Survey, newest_first: Sequence[SnapshotCopy]) -> SnapshotSeen:
-    """Return one place's latest snapshot. Its name dates it, so that a new copy cannot hide that the backups have stopped."""
-    file = newest_first[0]
-    taken, named = file.time.timestamp(), None
-    if (last := find_last_of_fixed_date(newest_first, file.time)) is not None:
-        file, taken, named = last, last.mtime, taken
-    elif file.node is None:  # the server's clock limits what a wrong clock has put into the name
+def _date_snapshot(survey: Survey, file: SnapshotCopy) -> SnapshotSeen:
+    """Date a snapshot by its name, so that a new copy cannot hide that the backups have stopped."""
+    taken = file.time.timestamp()
+    if file.node is None:  # the server's clock limits what a wrong clock has put into the name
         taken = min(taken, file.mtime)
     elif has_time_without_zone(file.name):  # west of UTC, a local time looks older than it is
         taken = min(taken + max(0, -survey.node(file.node).utc_offset), file.mtime)
-    return SnapshotSeen(file.location, file.name, taken, file.state is SnapshotState.WHOLE, named=named)
+    return SnapshotSeen(file.location, file.name, taken, file.state is SnapshotState.WHOLE)
 
 
 @dataclass(frozen=True)

@@ -54,10 +54,6 @@ _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
 _FURTHEST_EAST = timedelta(hours=14)
-_COPYING = timedelta(hours=12)
-"""The time within which several files count as copied on one occasion."""
-_JITTER = timedelta(minutes=5)
-"""By how much the runs of one job may differ in length."""
 AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -361,20 +357,6 @@ def _find_newest_intact(rows: Sequence[SnapshotRow]) -> SnapshotRow | None:
     return max(newer, key=lambda row: row.first_copy.revision or 0, default=intact[0])
 
 
-def find_last_of_fixed_date(files: Iterable[SnapshotCopy], time: datetime) -> SnapshotCopy | None:
-    """Return the last file written among those whose names give `time`, if a job seems to keep writing that date.
-
-    Old snapshots that are copied back get new times too. So it takes files from three occasions, and the last one must
-    have been written at the same time of day as one on an earlier day.
-    """
-    by_time = {file.time_in(AgeOrder.BY_FILE): file for file in files if file.time == time}
-    late = sorted(written for written, file in by_time.items() if written > latest_possible_time(file))
-    earlier = [written for written in late if written <= late[-1] - _COPYING]
-    has_three_occasions = any(written >= late[0] + _COPYING for written in earlier)
-    is_on_schedule = any((late[-1] - written + _JITTER) % _DAY <= 2 * _JITTER for written in earlier)
-    return by_time[late[-1]] if has_three_occasions and is_on_schedule else None
-
-
 def describe_cut_listing(nodes: Sequence[str]) -> str:
     """Return the note for the nodes in `Catalogue.cut`."""
     return _(
@@ -513,13 +495,15 @@ RESTORE_LATEST = RESTORE_INSTEAD.with_wording(
     N_("to restore the latest, run `{restore}`"),
 )
 
-_RESTORE_LAST_WRITTEN = RESTORE_INSTEAD.with_wording(
+_RESTORE_EITHER = RESTORE_INSTEAD.with_wording(
     N_(
-        "no WAL is readable. The latest snapshots have one date in their names. The last one written, which also has the "
-        "highest revision, is {snapshot}. If that is a copy of an older snapshot, choose another from "
-        "`fleetrecover snapshot list`"
+        "no WAL is readable. The latest intact snapshots have the same date in their names, so their order is unknown. "
+        "The last by name is {latest}. The one with the highest revision is {snapshot}"
     ),
-    "{restore}",
+    N_(
+        "if the cluster was not rebuilt or restored after {name} was taken, that snapshot is the latest, so use its name "
+        "in the command. To restore the last by name, run `{restore}`"
+    ),
 )
 
 _RESTORE_COPY = RESTORE_INSTEAD.with_wording(
@@ -606,13 +590,13 @@ def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Find
         latest = whole[0]  # the rows are sorted newest first
         if latest.first_copy.revision == row.first_copy.revision:
             return RESTORE_INSTEAD.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
-        # Names that differ only in their numbers have an order. Weekdays have none.
-        is_numbered = series_of_name(row.names[0]) == series_of_name(latest.names[0])
-        if not is_numbered and find_last_of_fixed_date((each.first_copy for each in whole), latest.time) in row.files:
-            return _RESTORE_LAST_WRITTEN.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
-        command = Rerun(("snapshot", "restore", latest.names[0]))
-        return RESTORE_LATEST.build_finding(
-            None, latest=_describe_snapshot_row(latest), snapshot=_describe_snapshot_row(row), restore=command
+        wording = _RESTORE_EITHER if row.time == latest.time else RESTORE_LATEST
+        return wording.build_finding(
+            None,
+            latest=_describe_snapshot_row(latest),
+            snapshot=_describe_snapshot_row(row),
+            name=row.names[0],
+            restore=Rerun(("snapshot", "restore", latest.names[0])),
         )
     lost, best = row.loss.revisions if row.loss else None, catalogue.best
     if best is not None and best.unapplied[0] < row.first_copy.index <= best.unapplied[1]:

@@ -1,11 +1,11 @@
 """Every command finds the same newest snapshot, and says what it could not see or had to skip."""
 
 import os
+import re
 import shlex
 
 import pytest
 
-from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.errors import Refused
 from fleetrecover.flows import salvage
 from fleetrecover.snapshots.finder import SnapshotFinder
@@ -70,21 +70,20 @@ def test_a_damaged_copy_is_named_if_it_has_more_data(cluster, other, is_named):
 WEEK = [f"k8s-20240115-{day}.db" for day in ("Tue", "Wed", "Thu", "Fri")]
 
 
-@pytest.mark.parametrize(
-    "names",
-    [
-        pytest.param(WEEK, id="weekdays"),
-        pytest.param(["k8s-20240115-etcd-%Y%m%d%H%M%S.db"] * 3, id="two dates"),
-    ],
-)
-def test_a_fixed_date_in_the_names_hides_the_latest_from_no_command(cluster, names):
-    for number, form in enumerate(names, 1):
-        latest = store(cluster, 1 + 24 * (len(names) - number), snapshot_at(number), form)
-    assert fetch(cluster, "latest") == (len(names), [])
-    assert fetch(cluster, shlex.split(cluster.advice().advice.split("`")[1])[-1])[0] == len(names)
-    [note] = cluster.check()
-    assert (note.code, note.severity) == ("snapshot-times-differ", Severity.INFO)
-    assert f"{latest} on etcd1 was written at 2027-01-15 07:00:00 UTC, but its name says 2024-01-15" in note.message
+def test_a_second_date_in_the_names_hides_the_latest_from_no_command(cluster):
+    for revision, age in enumerate((49, 25, 1), 1):
+        store(cluster, age, snapshot_at(revision), "k8s-20240115-etcd-%Y%m%d%H%M%S.db")
+    assert fetch(cluster, "latest") == (3, [])
+    assert fetch(cluster, shlex.split(cluster.advice().advice.split("`")[1])[-1])[0] == 3
+
+
+def test_the_advice_among_names_of_one_date_offers_the_highest_revision_too(cluster):
+    for revision, (age, name) in enumerate(zip((73, 49, 25, 1), WEEK, strict=True), 1):
+        store(cluster, age, snapshot_at(revision), name)
+    advice = cluster.advice()
+    assert "their order is unknown" in advice.message
+    offered = re.search(r"after (\S+) was taken", advice.advice)[1]
+    assert fetch(cluster, offered) == fetch(cluster, "latest") == (4, [])
 
 
 def test_a_copy_under_a_name_without_a_date_is_as_old_as_its_original(cluster):
@@ -111,8 +110,9 @@ def test_recover_advises_the_later_snapshot_and_names_the_one_from_before_a_rebu
     assert fetch(cluster, shlex.split(advice.advice.split("`")[1])[-1])[0] == 500
 
 
-def test_a_snapshot_that_was_copied_back_among_a_jobs_files_is_not_advised(cluster):
-    for age, revision, day in ((49, 400, "Sat"), (25, 450, "Sun"), (1, 500, "Tue"), (0.5, 9000, "Fri")):
+@pytest.mark.parametrize("copied", [0.5, 0.98], ids=["later", "at the job's time of day"])
+def test_a_snapshot_that_was_copied_back_among_a_jobs_files_is_not_advised(cluster, copied):
+    for age, revision, day in ((49, 400, "Sat"), (25, 450, "Sun"), (1, 500, "Tue"), (copied, 9000, "Fri")):
         store(cluster, age, snapshot_at(revision), f"k8s-20240115-{day}.db")
     assert fetch(cluster, shlex.split(cluster.advice().advice.split("`")[1])[-1])[0] == 500
 
@@ -149,35 +149,17 @@ def test_check_is_not_satisfied_by_a_new_copy_of_an_earlier_snapshot(cluster, ho
     assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
 
 
-@pytest.mark.parametrize(
-    ("ages", "code"),
-    [
-        ((1, 1, 1), "snapshot-old"),
-        ((49, 1), "snapshot-old"),
-        ((25, 12, 1), "snapshot-old"),
-        ((25, 13, 1), "snapshot-times-differ"),
-        ((49, 25, 0.92), "snapshot-times-differ"),
-        ((49, 25, 1.08), "snapshot-times-differ"),
-        ((49, 25, 0.9), "snapshot-old"),
-        ((49, 25, 1.1), "snapshot-old"),
-    ],
-)
-def test_check_takes_a_date_for_a_fixed_one_if_it_was_written_on_three_occasions_and_on_a_schedule(cluster, ages, code):
-    for revision, (age, name) in enumerate(zip(ages, WEEK, strict=False), 1):
+@pytest.mark.parametrize("copied", [0.5, 1], ids=["later", "at the job's time of day"])
+def test_check_is_not_satisfied_by_a_copy_among_the_files_of_a_job_that_has_stopped(cluster, copied):
+    for age, revision, name in zip((121, 97, 73, copied), (400, 450, 500, 10), WEEK, strict=True):
         store(cluster, age, snapshot_at(revision), name)
-    assert [finding.code for finding in cluster.check()] == [code]
+    assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
 
 
 def test_a_new_copy_of_an_earlier_snapshot_does_not_hide_that_the_latest_is_damaged(cluster):
     store(cluster, 2, damaged(20), "etcd-%Y%m%d-%H%M%S.db")
     store(cluster, 0.5, snapshot_at(10), stamp(cluster.now - 8 * HOUR, "etcd-%Y%m%d-%H%M%S.db"))
     assert [finding.code for finding in cluster.check()] == ["snapshot-unproven"]
-
-
-def test_check_takes_no_time_of_day_for_a_fixed_date(cluster):
-    for hour, age in enumerate((49, 25, 1), 1):
-        store(cluster, age, snapshot_at(hour), f"etcd-20260101-0{hour}0000.db")
-    assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
 
 
 def test_check_dates_a_new_copy_of_rkes_snapshot_by_its_name(cluster):
