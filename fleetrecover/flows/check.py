@@ -33,8 +33,8 @@ from fleetrecover.snapshots.catalogue import (
     Catalogue,
     SnapshotCopy,
     SnapshotState,
+    date_in_host_zone,
     describe_listing_problems,
-    has_time_without_zone,
 )
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
 from fleetrecover.snapshots.newest import sort_newest_first
@@ -158,11 +158,10 @@ def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[s
 
 def _date_snapshot(survey: Survey, file: SnapshotCopy) -> SnapshotSeen:
     """Date a snapshot by its name, so that a new copy cannot hide that the backups have stopped."""
-    taken = file.time.timestamp()
     if file.node is None:  # the server's clock limits what a wrong clock has put into the name
-        taken = min(taken, file.mtime)
-    elif has_time_without_zone(file.name):  # west of UTC, a local time looks older than it is
-        taken = min(taken + max(0, -survey.node(file.node).utc_offset), file.mtime)
+        taken = min(file.time.timestamp(), file.mtime)
+    else:
+        taken = date_in_host_zone(file, survey.node(file.node).utc_offset).timestamp()
     return SnapshotSeen(file.location, file.name, taken, file.state is SnapshotState.WHOLE)
 
 

@@ -54,6 +54,8 @@ _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
 _FURTHEST_EAST = timedelta(hours=14)
+_SAVING = timedelta(minutes=10)
+"""How long a job may take from naming a snapshot to the last write of its file."""
 AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -300,7 +302,22 @@ def date_by_name(name: str, mtime: float) -> datetime | None:
     return named.start
 
 
-def has_time_without_zone(name: str) -> bool:
+def date_in_host_zone(file: SnapshotCopy, utc_offset: float) -> datetime:
+    """Return when a node's snapshot was taken. West of UTC, a local time in its name looks older than it is.
+
+    The host's zone does not show that the name is local, because a job may use UTC. The file's time must confirm it.
+    """
+    named = _read_name(file.name)
+    if named is None or named.has_zone:
+        return file.time
+    start = named.start - timedelta(seconds=utc_offset)
+    written, end = datetime.fromtimestamp(file.mtime, UTC), start + named.span
+    if start - AHEAD <= written <= end + _SAVING:
+        return max(file.time, min(written, end))
+    return file.time
+
+
+def _has_time_without_zone(name: str) -> bool:
     """Return whether the time in a name may be a local one."""
     named = _read_name(name)
     return named is not None and not named.has_zone
@@ -341,7 +358,7 @@ def latest_possible_time(file: SnapshotCopy) -> datetime:
 def _is_newer_despite_name(row: SnapshotRow, other: SnapshotRow) -> bool:
     """Return whether `row` only looks older than `other`, because its name has a local time west of UTC."""
     file = row.first_copy
-    if not has_time_without_zone(file.name) or row.time > other.time:
+    if not _has_time_without_zone(file.name) or row.time > other.time:
         return False
     at_the_latest = min(latest_possible_time(file), row.time + _FURTHEST_WEST)
     # A copy of an old snapshot has a late file too, so the revision decides.
@@ -501,8 +518,8 @@ _RESTORE_EITHER = RESTORE_INSTEAD.with_wording(
         "The last by name is {latest}. The one with the highest revision is {snapshot}"
     ),
     N_(
-        "if the cluster was not rebuilt or restored after {name} was taken, that snapshot is the latest, so use its name "
-        "in the command. To restore the last by name, run `{restore}`"
+        "if the cluster was not rebuilt or restored after {name} was taken, that snapshot is the later one, so use its "
+        "name in the command. To restore the last by name, run `{restore}`"
     ),
 )
 
@@ -588,9 +605,11 @@ def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Find
         if (newer := _newer_database_finding(row, catalogue.best)) is not None:
             return newer
         latest = whole[0]  # the rows are sorted newest first
-        if latest.first_copy.revision == row.first_copy.revision:
+        # Of several copies with one name, a restore takes the one with the highest revision.
+        if latest.first_copy.revision == row.first_copy.revision or latest.names[0] == row.names[0]:
             return RESTORE_INSTEAD.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
-        wording = _RESTORE_EITHER if row.time == latest.time else RESTORE_LATEST
+        has_same_date = row.time == latest.time == parse_time_in_name(row.names[0])
+        wording = _RESTORE_EITHER if has_same_date else RESTORE_LATEST
         return wording.build_finding(
             None,
             latest=_describe_snapshot_row(latest),

@@ -86,6 +86,20 @@ def test_the_advice_among_names_of_one_date_offers_the_highest_revision_too(clus
     assert fetch(cluster, offered) == fetch(cluster, "latest") == (4, [])
 
 
+def test_the_advice_does_not_ask_to_choose_between_two_hosts_copies_of_one_name(cluster):
+    name = store(cluster, 1, snapshot_at(510))
+    store(cluster, 1, snapshot_at(500), host="etcd2")
+    advice = cluster.advice()
+    assert "the best intact snapshot is" in advice.message and advice.message.count(name) == 1
+    assert fetch(cluster, shlex.split(advice.advice.split("`")[1])[-1])[0] == 510
+
+
+def test_the_advice_speaks_of_no_date_in_names_that_have_none(cluster):
+    store(cluster, 1, snapshot_at(9000), "before.db")
+    store(cluster, 1, snapshot_at(500), "rebuilt.db")
+    assert "The latest intact snapshot is rebuilt.db" in cluster.advice().message
+
+
 def test_a_copy_under_a_name_without_a_date_is_as_old_as_its_original(cluster):
     store(cluster, 800, snapshot_at(9000))
     store(cluster, 6, snapshot_at(500))
@@ -130,6 +144,10 @@ def test_among_names_of_one_date_latest_passes_over_damaged_and_foreign_snapshot
     [
         pytest.param(-8, 20, 28, [], id="west of UTC"),
         pytest.param(-8, 1, 34, ["snapshot-old"], id="a copy west of UTC"),
+        pytest.param(-8, 19.9, 28, [], id="saved within ten minutes"),
+        pytest.param(-8, 19.8, 28, ["snapshot-old"], id="copied after twelve minutes"),
+        pytest.param(-8, 1, 31, ["snapshot-old"], id="a copy of a name in UTC"),
+        pytest.param(-8, -0.5, 0.2, [], id="a name in UTC, and the storage's clock is ahead"),
         pytest.param(0, 20, 28, ["snapshot-old"], id="a copy in UTC"),
         pytest.param(8, 20, 12, [], id="east of UTC"),
         pytest.param(8, 26, 18, ["snapshot-old"], id="old east of UTC"),
