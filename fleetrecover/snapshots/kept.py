@@ -26,13 +26,12 @@ from fleetrecover.next_steps import Advice, as_advice
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import probe_hosts
-from fleetrecover.snapshots.catalogue import AgeOrder, SnapshotCopy, has_time_of_day, is_written_once
+from fleetrecover.snapshots.catalogue import AgeOrder, SnapshotCopy, has_time_of_day
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util.timestamps import parse_iso_timestamp
 
 _RKE_RETENTION = timedelta(hours=72)
 """The default of RKE's rolling snapshots."""
@@ -150,7 +149,6 @@ def shares_overwrites(kept: SnapshotCopy) -> bool:
 def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequence[SnapshotCopy]) -> list[_Outcome]:
     """Link or copy a host's files, which are given highest revision first. Raises RemoteError."""
     directory, node = kept_directory(survey.fleet.etcd.snapshots), survey.node(host.name)
-    now = (parse_iso_timestamp(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)  # its job goes by the host's clock
 
     def try_action(action: Action) -> str:
         try:
@@ -163,7 +161,7 @@ def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequenc
     percent = 0  # the first copy has the most data, and may take a disk below the share that the others leave
     for file in files:
         path = posixpath.join(directory, _kept_name(file.name, file.mtime))
-        is_link_enough = is_written_once(file, now)
+        is_link_enough = has_time_of_day(file.name)
         if is_link_enough and not try_action(link_snapshot(file.path, path)):
             outcomes.append(_Outcome(file, path))
             continue

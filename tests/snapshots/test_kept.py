@@ -83,23 +83,13 @@ def test_a_name_with_a_time_is_linked_and_takes_no_space(cluster):
     assert kept_path(cluster).samefile(cluster.path_of("etcd1", name))
 
 
-@pytest.mark.parametrize(
-    ("name", "hours_later", "is_linked"),
-    [
-        pytest.param("etcd-20270115.db", 27, False, id="still that day west of UTC"),
-        pytest.param("etcd-20270115.db", 28, True, id="that day is over"),
-        pytest.param("etcd-20270114.db", 48, True, id="written west of UTC"),
-        pytest.param("etcd-20270113.db", 48, False, id="written again after that day"),
-        pytest.param("etcd-20270117.db", 96, False, id="written before that day"),
-    ],
-)
-def test_a_date_alone_is_linked_only_if_it_is_past_and_fits_the_file(cluster, name, hours_later, is_linked):
-    cluster.now -= 2 * HOUR
+def test_a_past_date_in_a_name_may_be_a_fixed_one_so_the_file_outlives_an_overwrite(cluster):
     _, *restored = take(cluster)
-    take(cluster, name)  # on the 15th, at 08:00 UTC
-    cluster.now += hours_later * HOUR
+    name, revision, _ = take(cluster, "k8s-%Y%m%d-Fri.db")
+    cluster.now += 3 * DAY
     assert "stays in" in cluster.restore(*restored)
-    assert kept_path(cluster).samefile(cluster.path_of("etcd1", name)) is is_linked
+    cluster.store("etcd1", name)
+    assert kept_path(cluster).read_bytes() == snapshot_at(revision)
 
 
 SIZE = 10 << 20
