@@ -191,8 +191,7 @@ def _node_findings(observed: Observed, files: Sequence[SnapshotSeen]) -> Iterato
         yield _FROM_THE_FUTURE.build_finding(None, name=newest.name, host=newest.node)
     elif ages[newest] > OLDEST:
         yield SNAPSHOT_OLD.build_finding(None, name=newest.name, host=newest.node, hours=ages[newest] / 3600)
-    elif RKE_SERIES.fullmatch(newest.name) or RANCHER_SERIES.fullmatch(newest.name):
-        # These are taken on every member. Any other job may run on one host by design.
+    elif any(_is_taken_on_every_member(seen) and 0 <= ages[seen] <= OLDEST for seen in valid):
         for seen in files:
             if ages[seen] > OLDEST:
                 yield _STOPPED_ON_MEMBER.build_finding(seen.node, hours=ages[seen] / 3600)
@@ -200,6 +199,11 @@ def _node_findings(observed: Observed, files: Sequence[SnapshotSeen]) -> Iterato
         now = parse_iso_timestamp(survey.taken_at) or 0.0
         is_scheduled = any(seen.is_scheduled for seen in observed.snapshots)
         yield _history_reach_finding(observed.history, now, is_scheduled=is_scheduled)
+
+
+def _is_taken_on_every_member(seen: SnapshotSeen) -> bool:
+    """Return whether RKE or Rancher took a snapshot. Any other job may run on one host by design."""
+    return bool(RKE_SERIES.fullmatch(seen.name) or RANCHER_SERIES.fullmatch(seen.name))
 
 
 def _history_reach_finding(reach: HistoryReach, now: float, *, is_scheduled: bool) -> Finding:

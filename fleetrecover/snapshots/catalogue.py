@@ -53,7 +53,6 @@ _LATEST = "latest"
 _DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
-_FURTHEST_EAST = timedelta(hours=14)
 _SAVING = timedelta(minutes=10)
 """How long a job may take from naming a snapshot to the last write of its file."""
 AHEAD = timedelta(seconds=CLOCK_SKEW)
@@ -267,20 +266,6 @@ def has_time_of_day(name: str) -> bool:
     return named is not None and named.span < _DAY
 
 
-def is_written_once(file: SnapshotCopy, now: float) -> bool:
-    """Return whether no job writes the name again: it has a time of day, or the date on which the file was written.
-
-    That day must be over in every time zone at the Unix time `now`.
-    """
-    named = _read_name(file.name)
-    if named is None:
-        return False
-    if named.span < _DAY:
-        return True
-    first, last = named.start - _FURTHEST_EAST, named.start + _DAY + _FURTHEST_WEST
-    return first.timestamp() <= file.mtime < last.timestamp() <= now
-
-
 def date_by_name(name: str, mtime: float) -> datetime | None:
     """Return when a snapshot was taken, if its name has a time. `mtime` is its file's Unix time, or 0 if unknown.
 
@@ -305,15 +290,15 @@ def date_by_name(name: str, mtime: float) -> datetime | None:
 def date_in_host_zone(file: SnapshotCopy, utc_offset: float) -> datetime:
     """Return when a node's snapshot was taken. West of UTC, a local time in its name looks older than it is.
 
-    The host's zone does not show that the name is local, because a job may use UTC. The file's time must confirm it.
+    The host's zone does not show that the name is local, because a job may use UTC. The file's time must confirm it,
+    which it can do only for a time of day.
     """
     named = _read_name(file.name)
-    if named is None or named.has_zone:
+    if named is None or named.has_zone or named.span == _DAY or utc_offset >= 0:
         return file.time
-    start = named.start - timedelta(seconds=utc_offset)
-    written, end = datetime.fromtimestamp(file.mtime, UTC), start + named.span
-    if start - AHEAD <= written <= end + _SAVING:
-        return max(file.time, min(written, end))
+    delay = datetime.fromtimestamp(file.mtime + utc_offset, UTC) - named.start
+    if -AHEAD <= delay <= named.span + _SAVING:
+        return named.start - timedelta(seconds=utc_offset)
     return file.time
 
 
@@ -586,6 +571,14 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
     )
 
 
+def _is_order_unknown(row: SnapshotRow, other: SnapshotRow) -> bool:
+    """Return whether two different names have the same date, and their files were not written in order on that date."""
+    name, other_name = row.names[0], other.names[0]
+    named = parse_time_in_name(name)
+    has_same_date = named is not None and named == parse_time_in_name(other_name)
+    return has_same_date and name != other_name and row.time == other.time
+
+
 def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Finding | None:
     own = [row for row in catalogue.rows if not row.is_from_other_cluster]
     whole = [row for row in own if row.state is SnapshotState.WHOLE and row.first_copy.revision is not None]
@@ -605,11 +598,9 @@ def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Find
         if (newer := _newer_database_finding(row, catalogue.best)) is not None:
             return newer
         latest = whole[0]  # the rows are sorted newest first
-        # Of several copies with one name, a restore takes the one with the highest revision.
-        if latest.first_copy.revision == row.first_copy.revision or latest.names[0] == row.names[0]:
+        if latest.first_copy.revision == row.first_copy.revision:
             return RESTORE_INSTEAD.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
-        has_same_date = row.time == latest.time == parse_time_in_name(row.names[0])
-        wording = _RESTORE_EITHER if has_same_date else RESTORE_LATEST
+        wording = _RESTORE_EITHER if _is_order_unknown(row, latest) else RESTORE_LATEST
         return wording.build_finding(
             None,
             latest=_describe_snapshot_row(latest),

@@ -215,6 +215,15 @@ def test_unreadable_snapshots_are_not_reported_as_missing() -> None:
     }
 
 
+@pytest.mark.parametrize(("age", "stopped"), [(5, ["n3"]), (26, [])], ids=["RKE's job runs", "it is off"])
+def test_another_jobs_snapshot_does_not_hide_that_rkes_have_stopped_on_a_member(age, stopped):
+    seen = healthy_survey()
+    now, name = parse_iso_timestamp(seen.taken_at), "2026-01-01T00:00:00Z_etcd"
+    rkes = (SnapshotSeen("n2", name, now - age * 3600, True), SnapshotSeen("n3", name, now - 40 * 3600, True))
+    findings = report(seen, snapshots=(young(seen), *rkes)).findings
+    assert [found.node for found in findings if found.code == "snapshot-old"] == stopped
+
+
 def test_each_finding_of_diagnose_appears_under_exactly_one_check() -> None:
     """Nodes away, alarms, a forced container: each finding stands below one check, and the code is diagnose's."""
     seen = with_node_facts(

@@ -86,12 +86,20 @@ def test_the_advice_among_names_of_one_date_offers_the_highest_revision_too(clus
     assert fetch(cluster, offered) == fetch(cluster, "latest") == (4, [])
 
 
-def test_the_advice_does_not_ask_to_choose_between_two_hosts_copies_of_one_name(cluster):
-    name = store(cluster, 1, snapshot_at(510))
-    store(cluster, 1, snapshot_at(500), host="etcd2")
-    advice = cluster.advice()
-    assert "the best intact snapshot is" in advice.message and advice.message.count(name) == 1
-    assert fetch(cluster, shlex.split(advice.advice.split("`")[1])[-1])[0] == 510
+def test_the_advice_shows_both_hosts_files_of_one_name(cluster):
+    store(cluster, 1, snapshot_at(500), "nightly.db")
+    store(cluster, 40 * 24, snapshot_at(9000), "nightly.db", host="etcd2")
+    message = cluster.advice().message
+    assert "The latest intact snapshot is nightly.db on etcd1" in message and "nightly.db on etcd2" in message
+
+
+@pytest.mark.parametrize(
+    ("ages", "is_unknown"), [((4, 2), True), ((14, 12), False)], ids=["the next morning", "on that day"]
+)
+def test_the_order_of_one_days_snapshots_is_known_if_they_were_written_on_that_day(cluster, ages, is_unknown):
+    store(cluster, ages[0], snapshot_at(9000), "etcd-20270114-a.db")
+    store(cluster, ages[1], snapshot_at(500), "etcd-20270114-b.db")
+    assert ("their order is unknown" in cluster.advice().message) is is_unknown
 
 
 def test_the_advice_speaks_of_no_date_in_names_that_have_none(cluster):
@@ -158,6 +166,19 @@ def test_check_reads_a_time_without_a_zone_in_the_hosts(cluster, zone, file_age,
     cluster.more_facts = {"utc_offset": zone * HOUR}
     store(cluster, file_age, snapshot_at(10), stamp(cluster.now - name_age * HOUR, "etcd-%Y%m%d%H%M.db"))
     assert [finding.code for finding in cluster.check()] == codes
+
+
+def test_check_calls_gos_zero_time_old_east_of_utc(cluster):
+    cluster.more_facts = {"utc_offset": 8 * HOUR}
+    store(cluster, 30, snapshot_at(10), "etcd-00010101-000000.db")
+    assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
+
+
+def test_check_takes_no_copy_west_of_utc_for_a_local_date(cluster):
+    cluster.more_facts = {"utc_offset": -8 * HOUR}
+    cluster.now -= 2 * HOUR
+    store(cluster, 23, snapshot_at(10), "etcd-20270113.db")
+    assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
 
 
 @pytest.mark.parametrize("host", ["etcd1", "etcd2"])
