@@ -39,7 +39,9 @@ class LikeMacOS(Tool):
 
     def argv(self, *words: str) -> list[str]:
         lines = [
-            f"import {module}; del {module}.{name}" for module, names in LINUX_ONLY.items() for name in names.split()
+            f"import {module}; vars({module}).pop({name!r}, None)"
+            for module, names in LINUX_ONLY.items()
+            for name in names.split()
         ]
         return [sys.executable, "-c", "\n".join([*lines, "from fleetrecover.cli.entry import main; main()"]), *words]
 
