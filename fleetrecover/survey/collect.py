@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial
+from itertools import combinations
 
 from fleetrecover import limits
 from fleetrecover.cluster.host_names import with_local_host_names
@@ -16,6 +17,7 @@ from fleetrecover.cluster.instances import derive_instance_from_peer, own_contai
 from fleetrecover.cluster.interrupted import resolve_open_undos
 from fleetrecover.cluster.leaders import unhealthy_nodes_with_leader
 from fleetrecover.cluster.members import peer_addresses
+from fleetrecover.cluster.placement import closed_ports_between
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
@@ -166,7 +168,10 @@ def _survey_after_election(
             if all(survey.node(name).is_healthy for name in young) and survey.healthy_nodes:
                 break
         else:
-            if not any(_may_have_exited(survey.node(name)) for name in given):
+            waited_for = [survey.node(name) for name in given]
+            # The ports were probed before the wait, when an etcd that now listens may still have been starting.
+            seem_cut_off = any(closed_ports_between(survey, *pair) for pair in combinations(waited_for, 2))
+            if not seem_cut_off and not any(map(_may_have_exited, waited_for)):
                 return survey
     return read()
 

@@ -9,11 +9,22 @@ from itertools import count
 import pytest
 
 from fleetrecover import limits
+from fleetrecover.cluster.placement import closed_ports_between
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import should_read_from_backup
 from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError, RemoteError, Unreachable
-from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, LastWrite, NodeFacts, Problem, RunDir, RunManifest
+from fleetrecover.facts import (
+    AWAITS_QUORUM,
+    RESET,
+    RESTORE,
+    LastWrite,
+    NodeFacts,
+    PeerPort,
+    Problem,
+    RunDir,
+    RunManifest,
+)
 from fleetrecover.model import Fleet, Host
 from fleetrecover.survey import collect
 from fleetrecover.survey.cache import ReadCache, SurveyHooks
@@ -156,6 +167,21 @@ def test_only_an_etcd_that_stayed_silent_during_the_election_wait_is_inspected_a
     seen = take_survey(looks[0].fleet, LocalTransport(), sleep=pauses.append, clock=count().__next__)
     assert pauses
     assert seen.node("etcd1").containers[0].state == state
+
+
+@pytest.mark.parametrize("later", ["open", "refused"])
+def test_peer_ports_that_were_closed_before_the_election_wait_are_probed_again(monkeypatch, later):
+    """A member that has just started opens its peer port during the wait. A firewall stays."""
+
+    def members(answer):
+        ports = tuple(PeerPort(f"etcd{n}", f"10.0.0.{n}", 2380, answer) for n in (1, 2, 3))
+        return survey(*(node(n, log(n, [(1, 3)]), status=status(n), ports=ports) for n in (1, 2, 3)))
+
+    looks = [members("refused"), members(later)]
+    monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: looks.pop(0))
+    monkeypatch.setattr(collect, "_refresh_etcd_status", lambda seen, *_: seen)
+    seen = take_survey(looks[0].fleet, LocalTransport(), sleep=lambda _: None, clock=count().__next__)
+    assert (closed_ports_between(seen, *seen.nodes[:2]) == (), looks) == (later == "open", [])
 
 
 def test_rereading_one_wal_can_trigger_a_reread_of_its_peer() -> None:
