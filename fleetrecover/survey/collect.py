@@ -149,9 +149,7 @@ def _survey_after_election(
     if not survey.healthy_nodes and any(map(_has_read_timed_out, survey.nodes)):
         # A member names its leader before the read. If the quorum was only just lost, it has noticed by now.
         survey = read()
-    if any(_may_have_written_between_reads(node, began) for node in survey.nodes):
-        earlier, survey = survey, read()
-        survey = replace(survey, nodes=tuple(_mark_if_writing(node, earlier.node(node.name)) for node in survey.nodes))
+    survey = _reread_if_written_meanwhile(survey, read, began)
     electing = may_be_electing(survey)
     young = frozenset() if electing else find_just_started_nodes(survey)
     if not electing and not young:
@@ -173,7 +171,16 @@ def _survey_after_election(
             seem_cut_off = any(closed_ports_between(survey, *pair) for pair in combinations(waited_for, 2))
             if not seem_cut_off and not any(map(_may_have_exited, waited_for)):
                 return survey
-    return read()
+    began = time.time()
+    return _reread_if_written_meanwhile(read(), read, began)
+
+
+def _reread_if_written_meanwhile(survey: Survey, read: Callable[[], Survey], began: float) -> Survey:
+    """Return the survey, or a new one if a member may have written between the reads of its WAL and its database."""
+    if not any(_may_have_written_between_reads(node, began) for node in survey.nodes):
+        return survey
+    later = read()
+    return replace(later, nodes=tuple(_mark_if_writing(node, survey.node(node.name)) for node in later.nodes))
 
 
 def _read_nodes_and_cross_check(

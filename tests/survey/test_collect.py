@@ -184,6 +184,18 @@ def test_peer_ports_that_were_closed_before_the_election_wait_are_probed_again(m
     assert (closed_ports_between(seen, *seen.nodes[:2]) == (), looks) == (later == "open", [])
 
 
+def test_a_member_that_writes_past_its_wal_after_the_election_wait_is_read_again(monkeypatch):
+    waiting = [node(n, log(n, [(1, 3)]), status_problem=Problem("failed", "timeout")) for n in (1, 2, 3)]
+    db, signs = database(6, applied=5, stable=True), (LastWrite("db", 2**40),)
+    writing = [replace(each, db=db, signs=signs) for each in waiting]
+    serving = [node(n, log(n, [(1, 5)]), status=status(n, healthy=True, leader=1)) for n in (1, 2, 3)]
+    looks = [survey(*waiting), survey(*writing), survey(*serving)]
+    monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: looks.pop(0))
+    monkeypatch.setattr(collect, "_refresh_etcd_status", lambda seen, *_: seen)
+    seen = take_survey(looks[0].fleet, LocalTransport(), sleep=lambda _: None, clock=count().__next__)
+    assert len(seen.healthy_nodes) == 3
+
+
 def test_rereading_one_wal_can_trigger_a_reread_of_its_peer() -> None:
     """Two without a quorum take turns in asking for votes: each new term makes the other one's log look forgetful."""
     terms = {"etcd1": [4, 6], "etcd2": [3, 5, 6]}
