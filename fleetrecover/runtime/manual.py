@@ -31,7 +31,8 @@ def _chain_commands(*commands: str) -> str:
 
 def stop_instance_command(manual_commands: ManualCommands, name: str, *, disable_autostart: bool = False) -> str:
     """Stop an instance. With `disable_autostart` it also stays stopped after a reboot."""
-    return _chain_commands(manual_commands.no_autostart(name) if disable_autostart else "", manual_commands.stop(name))
+    # The stop comes first, because `docker update` fails if a crash-looping container exits meanwhile.
+    return _chain_commands(manual_commands.stop(name), manual_commands.no_autostart(name) if disable_autostart else "")
 
 
 def start_instance_command(manual_commands: ManualCommands, name: str) -> str:

@@ -90,7 +90,7 @@ def test_a_second_container_running_on_the_same_data_is_stopped_by_hand() -> Non
     beside = container("restarting", name="etcd-old", id="d" * 64, restart_policy="no")
     for own in (container(), container("exited")):
         assert (
-            advice(own, beside) == '`ssh 10.0.0.1 "docker update --restart=no etcd-old && docker stop -t 30 etcd-old"`'
+            advice(own, beside) == '`ssh 10.0.0.1 "docker stop -t 30 etcd-old && docker update --restart=no etcd-old"`'
         )
     for other in (
         replace(beside, data_path="/var/lib/etcd-events"),
