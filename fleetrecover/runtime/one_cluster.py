@@ -15,7 +15,7 @@ from fleetrecover.runtime.identity import (
     lists_as_peer,
     routable_peer_urls,
 )
-from fleetrecover.runtime.rancher_container import is_rancher
+from fleetrecover.runtime.rancher_container import STANDS_IN_FOR, is_rancher
 
 DEFAULT_NAME = "etcd"
 """The name of the container or unit if the inventory sets none."""
@@ -122,7 +122,8 @@ def _select_by_name(found: Sequence[Container], wanted: str) -> tuple[Container,
 
 def _is_set_up_as_expected(instance: Container, wanted: str) -> bool:
     """Return whether an instance has a variant of the inventory's name or the default data directory, or is a control plane's."""
-    is_control_plane = instance.server is not None or is_rancher(instance.spec) or _POD_LABEL in instance.labels
+    is_ranchers = is_rancher(instance.spec) or STANDS_IN_FOR in instance.labels
+    is_control_plane = instance.server is not None or is_ranchers or _POD_LABEL in instance.labels
     return is_name_variant_of(instance.original_name, wanted) or instance.data_path == DEFAULT_DATA or is_control_plane
 
 

@@ -11,6 +11,7 @@ from fleetrecover.runtime.one_cluster import (
     identify_cluster,
     select_own_instances_by_host,
 )
+from fleetrecover.runtime.rancher_container import STANDS_IN_FOR
 from tests.runtime.instances import WORKLOAD, etcd, member, peer, shop
 
 OTHERS = [
@@ -73,6 +74,11 @@ def test_without_a_name_the_inventory_means_the_only_cluster_under_a_variant_of_
 def test_the_only_cluster_is_not_meant_under_a_name_and_a_directory_of_its_own(other):
     assert answers({"n1": (other,)}) == {f"n1/{other.name}": Belongs.UNKNOWN}
     assert answers({"n1": (other,)}, other.name) == {f"n1/{other.name}": Belongs.YES}
+
+
+def test_the_plain_etcd_that_stands_in_for_ranchers_is_meant():
+    stand_in = etcd("rancher-etcd", f"--label {STANDS_IN_FOR}=rancher -v /opt/rancher/management-state/etcd:/data")
+    assert answers({"n1": (stand_in,)}) == {"n1/rancher-etcd": Belongs.YES}
 
 
 def test_the_only_cluster_is_in_doubt_beside_data_that_it_does_not_use():
