@@ -133,7 +133,6 @@ def _login_refused_error(target: Target, shown: str) -> LoginFailed:
 def _describe_network_failure(stderr: str, timeout: float) -> str:
     known = {
         "Connection refused": _("connection refused (sshd is not listening)"),
-        "Could not resolve hostname": _("cannot resolve the host name"),
         "No route to host": _("no route to host"),
         "Network is unreachable": _("network is unreachable"),
         "timed out": _("timed out after {timeout:g} s", timeout=timeout),

@@ -149,7 +149,7 @@ def test_the_inventory_selects_the_ssh_client(monkeypatch: pytest.MonkeyPatch) -
         ("root@10.0.0.1: Permission denied (publickey).", LoginFailed, "refused the login of root"),
         ("Received disconnect from x port 22:2: Too many authentication failures", LoginFailed, "Too many"),
         ("ssh: connect to host x port 22: Connection refused", Unreachable, "sshd is not listening"),
-        ("ssh: Could not resolve hostname x: Name or service not known", Unreachable, "cannot resolve the host name"),
+        ("ssh: Could not resolve hostname x: Name or service not known", Unreachable, "resolve hostname x"),
         ("ssh: connect to host x port 22: No route to host", Unreachable, "no route"),
         ("Connection timed out during banner exchange", Unreachable, "sent nothing"),
         ("channel 0: open failed: connect failed: refused\nstdio forwarding failed", Unreachable, "the gateway could"),
