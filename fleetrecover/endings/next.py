@@ -18,7 +18,7 @@ from fleetrecover.cluster.runs import can_undo
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.merging import label_with_hosts, merge_steps, steps_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding
+from fleetrecover.diagnosis.rules.certificates import certificate_validity_findings, list_hosts_to_renew
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.suggestions import RECOVER, suggested_commands
 from fleetrecover.endings.conclusion import non_voter_hosts
@@ -113,11 +113,12 @@ def _cure_around_command(
     cures, after = [step for step in own.steps if step.then], []
     ways = [step for step in own.steps if not step.then]
     for finding in obstacles:
+        holds_up = finding.node in (None, *needed) and not _is_needed_only_to_join(survey, finding)
         for step in steps_of(finding):
             # The planner refuses with the words of a finding, and hosts with the same obstacle share one step.
             if any(_is_same_step(step, way) for way in ways):
                 ways = merge_steps([*ways, step])
-            elif finding.node in (None, *needed) or finding.declared.forbids or _repeats_any(step, own.steps):
+            elif holds_up or finding.declared.forbids or _repeats_any(step, own.steps):
                 cures.append(step)
             else:
                 after.append(step)
@@ -174,8 +175,17 @@ def _list_hosts_that_hold_up(
         if cannot_write_run_files(node) and not must_skip_idle_unwritable_host(node, "")
     }
     survivors = {diagnosis.choice.survivor} if diagnosis.choice is not None else set(stuck)
-    expired = expired_quorum_finding(survey)  # it refuses a rebuild, even from a survivor with valid certificates
-    return first | unfenceable | (unread or survivors) | {name for name in stuck if expired and name == expired.node}
+    needed = first | unfenceable | (unread or survivors)
+    # Too many expired certificates refuse a rebuild, even from a survivor with valid ones.
+    return needed | set(list_hosts_to_renew(survey, needed))
+
+
+def _is_needed_only_to_join(survey: Survey, finding: Finding) -> bool:
+    """Return whether a finding is the expired certificate of a host without data, which a rebuild can leave out."""
+    if finding.node is None or survey.healthy_nodes or list_hosts_to_renew(survey):
+        return False
+    node = survey.node(finding.node)
+    return node.log is None and finding in certificate_validity_findings(survey, node)
 
 
 def _cure_idle_cluster(survey: Survey, diagnosis: Diagnosis, obstacles: Sequence[Finding]) -> Advice:

@@ -86,6 +86,14 @@ class Site:
         unread = [host for host in self.world.hosts if host.trouble == "login"]
         return any(host.disk is None or sum(on == host.name for __, on in self.obstacles) > 1 for host in unread)
 
+    def obstacles_of_a_start_in_doubt(self) -> set[Obstacle]:
+        """Return the expired certificates that a start would need, had an unread host not lost its data."""
+        unread = [host for host in self.world.hosts if host.trouble == "login"]
+        ready = [host for host in self.world.hosts if host.disk is not None and not (host.trouble or host.is_broken)]
+        if all(host.disk is not None for host in unread) or len(unread) + len(ready) > len(self.world.hosts) // 2:
+            return set()
+        return {each for each in self.obstacles if each[0] == EXPIRED and self.world.host(each[1]).disk is not None}
+
     def cure(self, obstacles: set[Obstacle]) -> None:
         self.obstacles -= obstacles
         self._apply()
@@ -145,6 +153,7 @@ def commands_of(screen: str) -> list[str]:
 def work(case: Case) -> Shift:
     """Type `diagnose`, and follow its steps. A later screen is read only if a command refuses, or the steps have run out."""
     site, shift = Site(case), Shift()
+    excused = site.obstacles_of_a_start_in_doubt()
     answer = type_in(site.world, Command("diagnose"))
     for __ in range(MOST_SCREENS):
         shift.screens.append(screen := show_next(answer))
@@ -158,9 +167,8 @@ def work(case: Case) -> Shift:
             break
     if not _is_whole(site.world):
         shift.faults.append("a host that is there is no member" if oracle.serving(site.world) else "nobody serves")
-    shift.faults += [
-        f"needless before the first write: {cure}" for cure in shift.cures if _is_needless(case, shift, cure)
-    ]
+    needless = [cure for cure in shift.cures if not cure <= excused and _is_needless(case, shift, cure)]
+    shift.faults += [f"needless before the first write: {cure}" for cure in needless]
     return shift
 
 

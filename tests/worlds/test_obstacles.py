@@ -35,6 +35,15 @@ def test_the_cure_of_a_host_that_is_left_out_does_not_prolong_the_outage():
     assert order_of(Case("all stopped", 3, ((EXPIRED, "n3"),)), "renew", "recover") == (["recover", "renew"], 2)
 
 
+def test_every_renewal_that_a_rebuild_needs_stands_before_it():
+    assert faults_of([Case("majority gone", 5, ((EXPIRED, "n1"), (EXPIRED, "n2")))]) == {}
+
+
+def test_the_certificate_of_a_wiped_host_waits_although_its_full_disk_cannot():
+    case = Case("majority wiped", 3, ((FULL, "n3"), (EXPIRED, "n3")))
+    assert order_of(case, "renew", "recover", "free") == (["free", "recover", "renew"], 2)
+
+
 def test_recover_stands_once_if_it_would_do_nothing_without_the_cures():
     case = Case("one wiped", 5, ((HOST_KEY, "n4"), (HOST_KEY, "n5")))
     assert order_of(case, "recover", "10.0.0.5", "10.0.0.4") == (["10.0.0.4", "10.0.0.5", "recover"], 1)

@@ -1,6 +1,6 @@
 """Findings about the certificate files that etcd's configuration names, and those of kubeadm's control plane."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.instances import own_container
@@ -168,10 +168,17 @@ def _kubeadm_expiry_finding(survey: Survey, node: NodeFacts) -> Finding:
 
 def expired_quorum_finding(survey: Survey) -> Finding | None:
     """Return a certificate error if too few reachable hosts have valid certificates to form a quorum."""
+    hosts = list_hosts_to_renew(survey)
+    return next(certificate_validity_findings(survey, survey.node(hosts[0]))) if hosts else None
+
+
+def list_hosts_to_renew(survey: Survey, preferred: Collection[str] = ()) -> list[str]:
+    """Return the fewest hosts whose certificates must be renewed for a quorum of the reachable hosts to have valid ones."""
     there = [node for node in survey.nodes if node.is_accessible]
-    late = [finding for node in there for finding in certificate_validity_findings(survey, node)]
-    good = len(there) - len({finding.node for finding in late})
-    return late[0] if late and good < quorum(len(there)) else None
+    late = [node.name for node in there if any(certificate_validity_findings(survey, node))]
+    late.sort(key=lambda name: name not in preferred)
+    lacking = quorum(len(there)) - (len(there) - len(late))
+    return late[: max(lacking, 0)]
 
 
 SOON = 30 * 86400.0
