@@ -232,16 +232,14 @@ def _read_name(name: str) -> _NamedTime | None:
         return None
     day = "-".join(match.group("year", "month", "day"))
     clock = ":".join(part or "00" for part in match.group("hour", "minute", "second"))
-    try:
-        moment = datetime.fromisoformat(f"{day}T{clock}")
-    except ValueError:
-        return None
     zone = match["zone"] or "Z"
     digits = re.sub(r"\D", "", zone) or "0000"
     offset = timedelta(hours=int(digits[:2]), minutes=int(digits[2:]))
-    if offset >= _DAY:
+    try:
+        moment = datetime.fromisoformat(f"{day}T{clock}")
+        start = moment.replace(tzinfo=timezone(-offset if zone[0] == "-" else offset)).astimezone(UTC)
+    except ValueError, OverflowError:
         return None
-    start = moment.replace(tzinfo=timezone(-offset if zone[0] == "-" else offset)).astimezone(UTC)
     span = timedelta()
     if not match["second"]:
         span = timedelta(minutes=1) if match["minute"] else _DAY
@@ -337,7 +335,8 @@ def latest_possible_time(file: SnapshotCopy) -> datetime:
     named = _read_name(file.name)
     if named is None or named.has_zone:
         return file.time
-    return min(datetime.fromtimestamp(file.mtime, UTC), named.start + named.span + _FURTHEST_WEST)
+    written, leeway = datetime.fromtimestamp(file.mtime, UTC), named.span + _FURTHEST_WEST
+    return written if written - named.start <= leeway else named.start + leeway
 
 
 def _is_newer_despite_name(row: SnapshotRow, other: SnapshotRow) -> bool:

@@ -174,6 +174,16 @@ def test_check_calls_gos_zero_time_old_east_of_utc(cluster):
     assert [finding.code for finding in cluster.check()] == ["snapshot-old"]
 
 
+@pytest.mark.parametrize(
+    "name", ["etcd-99991231-235959.db", "9999-12-31T23:59:59-05:00_etcd", "0001-01-01T00:00:00+08:00_etcd"]
+)
+def test_a_name_at_the_end_of_the_calendar_does_not_hide_the_other_snapshots(cluster, name):
+    store(cluster, 30, snapshot_at(10), name)
+    store(cluster, 1, snapshot_at(20), "nightly.db")
+    assert cluster.check() == []
+    assert cluster.latest_revision() == 20
+
+
 def test_check_takes_no_copy_west_of_utc_for_a_local_date(cluster):
     cluster.more_facts = {"utc_offset": -8 * HOUR}
     cluster.now -= 2 * HOUR
