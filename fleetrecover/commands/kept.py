@@ -55,11 +55,12 @@ def link_snapshot(path: str, target: str) -> Action:
 class Reserve:
     """The space that has to stay free after a copy.
 
-    That is `size` bytes, and `etcd_margin` more on a file system of `etcd_dirs`, and at least `percent` of the disk.
+    That is `size` bytes, and `etcd_margin` more on a file system of `etcd_dirs`. It is at least 20% of the disk, because a
+    kubelet evicts pods at 15%, unless the `counted` bytes of copies take no more than 1% of the disk.
     """
 
     size: int
-    percent: int
+    counted: int
     etcd_margin: int
     etcd_dirs: tuple[str, ...]
 
@@ -94,8 +95,8 @@ def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[str]:
         """  [ "$(stat -f -c '%b * %S' "$d" || echo "$disk")" = "$disk" ] || continue""",
         f"  reserve={(reserve.size + reserve.etcd_margin) // 1024}",
         "done",
-        f"share=$(($disk / 1024 * {reserve.percent} / 100))",
-        '[ "$reserve" -ge "$share" ] || reserve=$share',
+        "percent=$(($disk / 1024 / 100))",
+        f'[ {reserve.counted // 1024} -le "$percent" ] || [ "$reserve" -ge $((20 * percent)) ] || reserve=$((20 * percent))',
     ]
 
 

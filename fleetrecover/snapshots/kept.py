@@ -37,8 +37,6 @@ _RKE_RETENTION = timedelta(hours=72)
 """The default of RKE's rolling snapshots."""
 _UNDATED_BEHIND = 3
 """A file without a time in its name may be a new copy of an old snapshot, so it takes this many to end the search."""
-_FREE_PERCENT = 20
-"""The share of a disk that all copies but the first leave free. A kubelet evicts pods at 15%."""
 _KEPT, _LINKED = "kept", "linked"
 _STAMPED_NAME = re.compile(rf"({_KEPT}|{_LINKED})-\d{{8}}T\d{{6}}Z-(?P<original>.+)")
 
@@ -158,16 +156,18 @@ def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequenc
         return ""
 
     outcomes = []
-    percent = 0  # the first copy has the most data, and may take a disk below the share that the others leave
+    total = 0
     for file in files:
         path = posixpath.join(directory, _kept_name(file.name, file.mtime))
         is_link_enough = has_time_of_day(file.name)
         if is_link_enough and not try_action(link_snapshot(file.path, path)):
             outcomes.append(_Outcome(file, path))
             continue
-        reserve = Reserve(file.size, percent, JOIN_MARGIN, _list_etcd_directories(node, unknown=directory))
+        # The first copy has the most data, and may take a disk below the share that the others leave.
+        counted = total + file.size if total else 0
+        reserve = Reserve(file.size, counted, JOIN_MARGIN, _list_etcd_directories(node, unknown=directory))
         problem = try_action(copy_snapshot(file.path, path, file.size, reserve))
-        percent = _FREE_PERCENT
+        total += file.size
         if problem:
             link = posixpath.join(directory, _kept_name(file.name, file.mtime, _LINKED))
             is_linked = not is_link_enough and not try_action(link_snapshot(file.path, link))

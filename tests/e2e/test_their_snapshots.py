@@ -1,5 +1,6 @@
 """The snapshots of RKE on real hosts: what a restore gives up outlives RKE's retention."""
 
+import random
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -46,11 +47,12 @@ def test_on_a_small_volume_copies_stop_at_a_fifth_and_outlive_an_overwrite(fleet
     lab, tool = fleet(1)
     lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
     try:
+        lab.client().put("/ballast", random.Random(1).randbytes(400_000).hex())  # two copies exceed 1% of the volume
         for day in ("Sat", "Sun", "Mon"):
             lab.client().put(f"/{day}", "1")
             saved(tool, day)
         everything = content(lab, "etcd1")
-        lab.shell("etcd1", "fallocate -l 54M /opt/rke/other")
+        lab.shell("etcd1", "fallocate -l 52M /opt/rke/other")
         destroy(lab)
         promised, _, exposed = restored(tool, lab, "Sat")["next"].partition("until you delete it")
         assert "Mon.zip" in promised and "Sun.zip" in exposed
@@ -59,5 +61,22 @@ def test_on_a_small_volume_copies_stop_at_a_fifth_and_outlive_an_overwrite(fleet
         assert link.endswith("Sun.zip")
         restored(tool, lab, copy, "--replace-living")
         assert content(lab, "etcd1") == everything
+    finally:
+        lab.shell("etcd1", "umount /opt/rke")
+
+
+def test_small_snapshots_are_all_copied_on_a_volume_with_less_than_a_fifth_free(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
+    try:
+        for day in ("Sat", "Sun", "Mon"):
+            lab.client().put(f"/{day}", "1")
+            saved(tool, day)
+        sunday = lab.shell("etcd1", f"sha256sum < {DIRECTORY}/Sun.zip")
+        lab.shell("etcd1", "fallocate -l 54M /opt/rke/other")
+        destroy(lab)
+        assert "hard link" not in restored(tool, lab, "Sat")["next"]
+        lab.shell("etcd1", f": > {DIRECTORY}/Sun.zip")
+        assert lab.shell("etcd1", "cat /opt/rke/fleetrecover/kept/kept-*-Sun.zip | sha256sum") == sunday
     finally:
         lab.shell("etcd1", "umount /opt/rke")

@@ -14,11 +14,11 @@ def snapshot(keys: int = 10) -> bytes:
     return database + hashlib.sha256(database).digest()
 
 
-def snapshot_at(at_revision: int, peer: str = "https://10.0.0.1:2380", member_id: int = 1) -> bytes:
+def snapshot_at(at_revision: int, peer: str = "https://10.0.0.1:2380", member_id: int = 1, value: bytes = b"") -> bytes:
     """A snapshot of a cluster of one member, at a revision."""
     member = json.dumps({"id": member_id, "peerURLs": [peer], "name": "etcd"}).encode()
     buckets = {
-        b"key": {revision(at_revision): bytes_field(1, b"key")},
+        b"key": {revision(at_revision): bytes_field(1, b"key") + (value and bytes_field(5, value))},
         b"meta": {b"consistent_index": (12).to_bytes(8, "big")},
         b"members": {b"%x" % member_id: member},
     }

@@ -30,11 +30,11 @@ def cluster(tmp_path, monkeypatch, capsys):
     return BackedUpCluster(tmp_path, monkeypatch, capsys)
 
 
-def take(cluster, form="%Y-%m-%dT%H:%M:%SZ_etcd", host="etcd1"):
+def take(cluster, form="%Y-%m-%dT%H:%M:%SZ_etcd", host="etcd1", value=b""):
     """Return the name, the revision and the time of a new snapshot."""
     cluster.now += HOUR
     cluster.write()
-    cluster.store(host, stamp(cluster.now, form))
+    cluster.store(host, stamp(cluster.now, form), snapshot_at(cluster.revision, value=value))
     return stamp(cluster.now, form), cluster.revision, cluster.now
 
 
@@ -92,18 +92,14 @@ def test_a_past_date_in_a_name_may_be_a_fixed_one_so_the_file_outlives_an_overwr
     assert kept_path(cluster).read_bytes() == snapshot_at(revision)
 
 
-SIZE = 10 << 20
-"""The KiB of the disk that `limit_disk` imitates."""
-
-
-def limit_disk(cluster, monkeypatch, free, *, has_etcd=False):
-    """Leave `free` KiB beside the snapshots. Each kept file then takes a tenth of that disk."""
+def limit_disk(cluster, monkeypatch, free, *, size=10 << 20, has_etcd=False):
+    """Leave `free` KiB of `size` beside the snapshots. The copies are taken from that."""
     cluster.more_facts = {"data": DataDir("/etcd", "/etcd", True, True, "/runs")}
     stat = f"""stat() {{
   case $* in
-    -f*/etcd) echo '{SIZE if has_etcd else 2 * SIZE} * 1024' ;;
-    -f*%b*) echo '{SIZE} * 1024' ;;
-    -f*) echo $(({free} - $(ls {TOP}/rke/fleetrecover/kept 2>/dev/null | grep -c ^kept) * {SIZE // 10})) 1024 ;;
+    -f*/etcd) echo '{size if has_etcd else 2 * size} * 1024' ;;
+    -f*%b*) echo '{size} * 1024' ;;
+    -f*) echo $(({free} - $(cat {TOP}/rke/fleetrecover/kept/kept* 2>/dev/null | wc -c) / 1024)) 1024 ;;
     *) command stat "$@" ;;
   esac
 }}
@@ -130,16 +126,27 @@ def test_the_first_copy_leaves_its_size_free_and_etcds_margin_only_on_etcds_disk
 
 @pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.sampled(first=1)
-@pytest.mark.parametrize(("percent", "copied"), [(15, ["Mon"]), (35, ["Mon", "Sun"])])
-def test_further_copies_go_by_revision_and_leave_a_fifth_of_the_disk_free(cluster, monkeypatch, shell, percent, copied):
+@pytest.mark.parametrize(
+    ("mib", "percent", "copied"),
+    [
+        (40, 15, ["Mon"]),
+        (40, 29, ["Mon", "Sun"]),
+        (190, 15, ["Mon"]),
+        (220, 15, ["Mon", "Sun"]),
+        (330, 15, ["Mon", "Sun", "Sat"]),
+    ],
+)
+def test_further_copies_go_by_revision_and_leave_a_fifth_of_the_disk_free_or_take_a_hundredth(
+    cluster, monkeypatch, shell, mib, percent, copied
+):
     cluster.shell = shell
     _, *restored = take(cluster)
     days = ["Fri", "Sat", "Sun", "Mon"]
     for day in days:
-        take(cluster, f"{day}.db")
+        take(cluster, f"{day}.db", value=bytes(1 << 20))
     cluster.now += DAY
     cluster.store("etcd1", "Fri.db", cluster.path_of("etcd1", "Fri.db").read_bytes())  # newer, with less data
-    limit_disk(cluster, monkeypatch, SIZE * percent // 100)
+    limit_disk(cluster, monkeypatch, mib * 1024 * percent // 100, size=mib * 1024)
     promised, _, exposed = cluster.restore(*restored).partition("until you delete it")
     assert {day for day in days if f"{day}.db" in promised} == set(copied)
     assert {day for day in days if f"{day}.db" in exposed} == set(days) - set(copied)
