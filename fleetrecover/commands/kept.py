@@ -9,7 +9,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe, action_with_default_umask
 from fleetrecover.commands.schedule import LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import define_shell_function, flush_file, join, quote
-from fleetrecover.commands.space import check_free_kib, kib_with_margin
+from fleetrecover.commands.space import check_free_kib, kib_with_margin, read_free_kib
 from fleetrecover.model import Command, Result
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
@@ -53,16 +53,15 @@ def link_snapshot(path: str, target: str) -> Action:
 
 @dataclass(frozen=True)
 class Reserve:
-    """The space that has to stay free after a copy.
+    """The bytes that have to stay free after a copy, on a file system of `etcd_dirs` and on any other.
 
-    That is `size` bytes, and `etcd_margin` more on a file system of `etcd_dirs`. It is at least 20% of the disk, because a
-    kubelet evicts pods at 15%, unless the `counted` bytes of copies take no more than 1% of the disk.
+    A disk that has one of the `thresholds` free, in percent, also has to keep that.
     """
 
-    size: int
-    counted: int
-    etcd_margin: int
+    beside_etcd: int
+    elsewhere: int
     etcd_dirs: tuple[str, ...]
+    thresholds: tuple[int, ...]
 
 
 def copy_snapshot(path: str, target: str, size: int, reserve: Reserve) -> Action:
@@ -89,14 +88,17 @@ def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[str]:
     """Return lines that set `reserve`. A file system is known by its size, since btrfs has a device for each subvolume."""
     return [
         f"disk=$(stat -f -c '%b * %S' {quote(directory)})",
-        f"reserve={reserve.size // 1024}",
+        f"reserve={reserve.elsewhere // 1024}",
         f"for d in {join(reserve.etcd_dirs)}; do",
         # A directory that cannot be read may be on this file system.
         """  [ "$(stat -f -c '%b * %S' "$d" || echo "$disk")" = "$disk" ] || continue""",
-        f"  reserve={(reserve.size + reserve.etcd_margin) // 1024}",
+        f"  reserve={reserve.beside_etcd // 1024}",
         "done",
-        "percent=$(($disk / 1024 / 100))",
-        f'[ {reserve.counted // 1024} -le "$percent" ] || [ "$reserve" -ge $((20 * percent)) ] || reserve=$((20 * percent))',
+        f"free=$({read_free_kib(quote(directory))})",
+        f"for percent in {' '.join(map(str, reserve.thresholds))}; do",
+        "  share=$(($disk / 1024 * percent / 100))",
+        '  if [ "${free:-0}" -ge "$share" ] && [ "$reserve" -lt "$share" ]; then reserve=$share; fi',
+        "done",
     ]
 
 

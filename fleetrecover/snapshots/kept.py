@@ -37,6 +37,8 @@ _RKE_RETENTION = timedelta(hours=72)
 """The default of RKE's rolling snapshots."""
 _UNDATED_BEHIND = 3
 """A file without a time in its name may be a new copy of an old snapshot, so it takes this many to end the search."""
+_EVICTION_THRESHOLDS = (10, 15)
+"""The free percent of its own disk, and of that with the images, below which a kubelet evicts pods by default."""
 _KEPT, _LINKED = "kept", "linked"
 _STAMPED_NAME = re.compile(rf"({_KEPT}|{_LINKED})-\d{{8}}T\d{{6}}Z-(?P<original>.+)")
 
@@ -156,18 +158,22 @@ def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequenc
         return ""
 
     outcomes = []
-    total = 0
+    has_copied = False
     for file in files:
         path = posixpath.join(directory, _kept_name(file.name, file.mtime))
         is_link_enough = has_time_of_day(file.name)
         if is_link_enough and not try_action(link_snapshot(file.path, path)):
             outcomes.append(_Outcome(file, path))
             continue
-        # The first copy has the most data, and may take a disk below the share that the others leave.
-        counted = total + file.size if total else 0
-        reserve = Reserve(file.size, counted, JOIN_MARGIN, _list_etcd_directories(node, unknown=directory))
+        reserve = Reserve(
+            beside_etcd=file.db_size + JOIN_MARGIN,  # for a defragmentation and two WAL segments
+            elsewhere=min(file.size, JOIN_MARGIN),
+            etcd_dirs=_list_etcd_directories(node, unknown=directory),
+            # Of the files that a job may overwrite tonight, the one with the most data is worth an eviction.
+            thresholds=_EVICTION_THRESHOLDS if has_copied or is_link_enough else (),
+        )
         problem = try_action(copy_snapshot(file.path, path, file.size, reserve))
-        total += file.size
+        has_copied |= not (problem or is_link_enough)
         if problem:
             link = posixpath.join(directory, _kept_name(file.name, file.mtime, _LINKED))
             is_linked = not is_link_enough and not try_action(link_snapshot(file.path, link))

@@ -43,16 +43,21 @@ def test_a_recovery_keeps_and_names_the_snapshot_that_is_ahead_of_its_survivor(f
     assert lab.host("etcd2").path(f"/opt/rke/fleetrecover/kept/{ahead}").is_file()
 
 
-def test_on_a_small_volume_copies_stop_at_a_fifth_and_outlive_an_overwrite(fleet: Fleet) -> None:
+def leave_free(lab, mib):
+    free = int(lab.shell("etcd1", "df --output=avail -B1 /opt/rke | tail -n 1"))
+    lab.shell("etcd1", f"fallocate -l {free - int(mib * 2**20)} /opt/rke/other")
+
+
+def test_on_a_small_volume_copies_stop_at_an_eviction_threshold_and_outlive_an_overwrite(fleet: Fleet) -> None:
     lab, tool = fleet(1)
     lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
     try:
-        lab.client().put("/ballast", random.Random(1).randbytes(400_000).hex())  # two copies exceed 1% of the volume
+        lab.client().put("/ballast", random.Random(1).randbytes(600_000).hex())
         for day in ("Sat", "Sun", "Mon"):
             lab.client().put(f"/{day}", "1")
             saved(tool, day)
         everything = content(lab, "etcd1")
-        lab.shell("etcd1", "fallocate -l 52M /opt/rke/other")
+        leave_free(lab, 11.5)  # MiB, where 15% is 9.6
         destroy(lab)
         promised, _, exposed = restored(tool, lab, "Sat")["next"].partition("until you delete it")
         assert "Mon.zip" in promised and "Sun.zip" in exposed
@@ -65,7 +70,7 @@ def test_on_a_small_volume_copies_stop_at_a_fifth_and_outlive_an_overwrite(fleet
         lab.shell("etcd1", "umount /opt/rke")
 
 
-def test_small_snapshots_are_all_copied_on_a_volume_with_less_than_a_fifth_free(fleet: Fleet) -> None:
+def test_all_snapshots_are_copied_on_a_volume_that_stays_above_the_threshold(fleet: Fleet) -> None:
     lab, tool = fleet(1)
     lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
     try:
@@ -73,7 +78,7 @@ def test_small_snapshots_are_all_copied_on_a_volume_with_less_than_a_fifth_free(
             lab.client().put(f"/{day}", "1")
             saved(tool, day)
         sunday = lab.shell("etcd1", f"sha256sum < {DIRECTORY}/Sun.zip")
-        lab.shell("etcd1", "fallocate -l 54M /opt/rke/other")
+        leave_free(lab, 11.5)
         destroy(lab)
         assert "hard link" not in restored(tool, lab, "Sat")["next"]
         lab.shell("etcd1", f": > {DIRECTORY}/Sun.zip")

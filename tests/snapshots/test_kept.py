@@ -108,16 +108,16 @@ def limit_disk(cluster, monkeypatch, free, *, size=10 << 20, has_etcd=False):
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, stat + text, sent))
 
 
-@pytest.mark.parametrize(
-    ("spare", "has_etcd", "is_copied"),
-    [(0, False, True), (-2, False, False), (0, True, False), (JOIN_MARGIN // 1024, True, True)],
-)
-def test_the_first_copy_leaves_its_size_free_and_etcds_margin_only_on_etcds_disk(
+@pytest.mark.parametrize(("spare", "is_copied"), [(0, True), (-2, False)])
+@pytest.mark.parametrize("has_etcd", [False, True])
+def test_a_copy_leaves_etcds_margin_free_on_etcds_disk_and_its_own_size_elsewhere(
     cluster, monkeypatch, spare, has_etcd, is_copied
 ):
     _, *restored = take(cluster)
     _, revision, _ = take(cluster, "nightly.db")
-    limit_disk(cluster, monkeypatch, 2 * (len(snapshot_at(revision)) // 1024) + 1024 + spare, has_etcd=has_etcd)
+    size = len(snapshot_at(revision)) // 1024
+    reserve = JOIN_MARGIN // 1024 if has_etcd else size
+    limit_disk(cluster, monkeypatch, size + 1024 + reserve + spare, has_etcd=has_etcd)
     ending = cluster.restore(*restored)
     assert ("stays in" in ending, "not from an overwrite" in ending) == (is_copied, not is_copied)
     assert ("stays until you delete" in cluster.type("list --no-loss")[1]) is is_copied
@@ -127,18 +127,16 @@ def test_the_first_copy_leaves_its_size_free_and_etcds_margin_only_on_etcds_disk
 @pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(
-    ("mib", "percent", "copied"),
+    ("percent", "copied"),
     [
-        (40, 15, ["Mon"]),
-        (40, 29, ["Mon", "Sun"]),
-        (190, 15, ["Mon"]),
-        (220, 15, ["Mon", "Sun"]),
-        (330, 15, ["Mon", "Sun", "Sat"]),
+        (18.5, ["Mon", "Sun"]),
+        (16.5, ["Mon"]),
+        (14.5, ["Mon", "Sun", "Sat"]),
+        (12.5, ["Mon"]),
+        (5.5, ["Mon", "Sun", "Sat"]),
     ],
 )
-def test_further_copies_go_by_revision_and_leave_a_fifth_of_the_disk_free_or_take_a_hundredth(
-    cluster, monkeypatch, shell, mib, percent, copied
-):
+def test_further_copies_go_by_revision_and_cross_no_eviction_threshold(cluster, monkeypatch, shell, percent, copied):
     cluster.shell = shell
     _, *restored = take(cluster)
     days = ["Fri", "Sat", "Sun", "Mon"]
@@ -146,12 +144,32 @@ def test_further_copies_go_by_revision_and_leave_a_fifth_of_the_disk_free_or_tak
         take(cluster, f"{day}.db", value=bytes(1 << 20))
     cluster.now += DAY
     cluster.store("etcd1", "Fri.db", cluster.path_of("etcd1", "Fri.db").read_bytes())  # newer, with less data
-    limit_disk(cluster, monkeypatch, mib * 1024 * percent // 100, size=mib * 1024)
+    limit_disk(cluster, monkeypatch, int(percent * 1024), size=100 * 1024)
     promised, _, exposed = cluster.restore(*restored).partition("until you delete it")
     assert {day for day in days if f"{day}.db" in promised} == set(copied)
     assert {day for day in days if f"{day}.db" in exposed} == set(days) - set(copied)
     assert {day for day in days if cluster.path_of("etcd1", f"{day}.db").stat().st_nlink == 1} == set(copied)
     assert cluster.restore(*restored) == "", "a later run takes no more of the disk"
+
+
+def test_a_file_that_does_not_fit_takes_no_room_from_the_next(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    take(cluster, "Sun.db", value=bytes(1 << 20))
+    take(cluster, "Mon.db", value=bytes(4 << 20))
+    limit_disk(cluster, monkeypatch, 4 * 1024, size=25 * 1024)
+    promised, _, exposed = cluster.restore(*restored).partition("until you delete it")
+    assert "Sun.db" in promised and "Mon.db" in exposed
+
+
+@pytest.mark.parametrize(("percent", "is_copied"), [(17.5, True), (15.5, False)])
+def test_no_copy_in_place_of_a_failed_link_crosses_an_eviction_threshold(cluster, monkeypatch, percent, is_copied):
+    _, *restored = take(cluster)
+    take(cluster, value=bytes(1 << 20))
+    limit_disk(cluster, monkeypatch, int(percent * 1024), size=100 * 1024)
+    run_script, fault = cluster.run_script, 'ln() { echo "Invalid cross-device link" >&2; return 1; }\n'
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
+    assert ("could not be kept" not in cluster.restore(*restored)) is is_copied
+    assert bool(cluster.kept_files()) is is_copied
 
 
 def test_a_copy_that_fails_leaves_only_a_link(cluster, monkeypatch):
