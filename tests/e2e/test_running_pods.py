@@ -157,10 +157,10 @@ def test_three_api_servers_are_spared_by_a_repair_and_return_after_a_restore_and
 
     cluster.lose_disks("etcd2", "etcd3")
     killed(lab, Point("StartOriginal", "etcd1", "restart-kubelet"), "recover")
-    for host in ("etcd2", "etcd3"):  # their turns had not come, and the API servers need etcd but no further run
-        lab.shell(host, "cd /etc/kubernetes && mv manifests.fleetrecover/etcd.*.yaml manifests/etcd.yaml")
-        lab.shell(host, "systemctl start kubelet")
-    cluster.await_api_servers()
+    wait_until(
+        lambda: lab.shell("etcd1", "pgrep -x kube-apiserver || true").strip(), "the kubelet to replace it", TIMEOUT, 1
+    )
+    run("recover")
 
 
 def test_new_pods_run_and_old_ones_stay_after_a_long_outage_a_restore_and_its_undo(build, tmp_path):

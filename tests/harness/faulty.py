@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from fleetrecover import limits, remote
-from fleetrecover.apply import driver, lease, membership
+from fleetrecover.apply import driver, kubelets, lease, membership
 from fleetrecover.cli import root
 from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.errors import RemoteError
@@ -244,7 +244,14 @@ def wrap(fault: Fault) -> None:
         finally:
             _here.several = {}
 
+    do_restart = kubelets._restart_kubelet_if_it_will_wait
+
+    def restart(self: driver.Driver, one: Any) -> None:
+        _here.step, _here.seen = one, True  # it has a thread of its own, and runs before its step
+        do_restart(self, one)
+
     _put(driver.Driver, "run_step", step)
+    _put(kubelets, "_restart_kubelet_if_it_will_wait", restart)
     _put(driver, "run_batch", together)
     if fault.elsewhere:
         _put(lease, "read_local_host_and_boot_id", lambda: "another-bastion 0")
