@@ -13,6 +13,8 @@ from fleetrecover.commands.space import check_free_kib, kib_with_margin, read_fr
 from fleetrecover.model import Command, Result
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
+_KUBELET_DIRS = "/var/lib/kubelet /var/lib/docker /var/lib/containerd /var/lib/containers"
+"""The default directories of a kubelet and of the images, whose file systems it watches."""
 # A directory that does not exist yet will be created on the file system of its nearest parent.
 _NEAREST = define_shell_function("nearest", 'near=$1\nwhile [ ! -d "$near" ]; do near=$(dirname "$near"); done')
 
@@ -55,22 +57,27 @@ def link_snapshot(path: str, target: str) -> Action:
 class Reserve:
     """The bytes that have to stay free after a copy, on a file system of `etcd_dirs` and on any other.
 
-    A disk that has one of the `thresholds` free, in percent, also has to keep that.
+    That is at least `percent` of the disk. A kubelet's disk that has one of the `thresholds` free has to keep that percent.
     """
 
     beside_etcd: int
     elsewhere: int
     etcd_dirs: tuple[str, ...]
-    thresholds: tuple[int, ...]
+    percent: int = 0
+    thresholds: tuple[int, ...] = ()
 
 
 def copy_snapshot(path: str, target: str, size: int, reserve: Reserve) -> Action:
-    """Copy a file of `size` bytes with its time. It fails unless `reserve` stays free, and leaves no partial copy."""
+    """Copy a file of `size` bytes with its time. It leaves no partial copy.
+
+    It fails if `target` exists, or if `reserve` would not stay free.
+    """
     directory, name = posixpath.split(target)
     partial = quote(posixpath.join(directory, f".{name}.part"))
     lines = [
         "umask 077",
         f"mkdir -p {quote(directory)}",
+        f'[ ! -e {quote(target)} ] || {{ echo "File exists" >&2; exit 1; }}',
         f"rm -f {partial}",
         *_compute_reserve_kib(directory, reserve),
         f"need=$((reserve + {kib_with_margin(size)}))",
@@ -94,11 +101,15 @@ def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[str]:
         """  [ "$(stat -f -c '%b * %S' "$d" || echo "$disk")" = "$disk" ] || continue""",
         f"  reserve={reserve.beside_etcd // 1024}",
         "done",
+        f"percent={reserve.percent}",
         f"free=$({read_free_kib(quote(directory))})",
-        f"for percent in {' '.join(map(str, reserve.thresholds))}; do",
-        "  share=$(($disk / 1024 * percent / 100))",
-        '  if [ "${free:-0}" -ge "$share" ] && [ "$reserve" -lt "$share" ]; then reserve=$share; fi',
+        f"for threshold in {' '.join(map(str, reserve.thresholds))}; do",
+        '  [ "${free:-0}" -ge $(($disk / 1024 * threshold / 100)) ] || continue',
+        f"""  stat -f -c '%b * %S' {_KUBELET_DIRS} 2>/dev/null | grep -qxF "$disk" || continue""",
+        "  percent=$threshold",
         "done",
+        "share=$(($disk / 1024 * percent / 100))",
+        '[ "$reserve" -ge "$share" ] || reserve=$share',
     ]
 
 

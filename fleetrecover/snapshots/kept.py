@@ -17,6 +17,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.kept import Reserve, copy_snapshot, kept_directory, link_snapshot, read_snapshot_marks
 from fleetrecover.commands.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import join
+from fleetrecover.commands.snapshots import SnapshotFile
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import NodeFacts, Survey
@@ -101,12 +102,14 @@ def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, h
         host, transport, snapshots, cache=cache, above=ANY_REVISION, now=furthest_ahead_clock_time(survey)
     )
     listed = store.read_directory()
-    handled = {(file.size, file.mtime, _original_name(file.name)) for file in listed.files if file.is_kept}
-    unkept = tuple(
-        file
-        for file in listed.files
-        if file.name in marks and not file.is_kept and (file.size, file.mtime, _original_name(file.name)) not in handled
-    )
+    kept = {(file.size, file.mtime, file.name) for file in listed.files if file.is_kept}
+
+    def is_handled(file: SnapshotFile) -> bool:
+        # A link that was overwritten has the new size and time too, but the old time in its name.
+        names = (_kept_name(file.name, file.mtime, prefix) for prefix in (_KEPT, _LINKED))
+        return file.is_kept or any((file.size, file.mtime, name) in kept for name in names)
+
+    unkept = tuple(file for file in listed.files if file.name in marks and not is_handled(file))
     ahead: dict[str, SnapshotCopy] = {}
     for order in AgeOrder:
         opened = store.open_newest(replace(listed, files=unkept), len(unkept), order)
@@ -134,16 +137,10 @@ def _kept_name(name: str, mtime: float, prefix: str = _KEPT) -> str:
     return name if has_time_of_day(name) else f"{prefix}-{datetime.fromtimestamp(mtime, UTC):%Y%m%dT%H%M%SZ}-{name}"
 
 
-def _original_name(name: str) -> str:
-    stamped = _STAMPED_NAME.fullmatch(name)
-    return stamped["original"] if stamped else name
-
-
 def shares_overwrites(kept: SnapshotCopy) -> bool:
     """Return whether a kept file is a link to a name that its job may write again, or has written again."""
-    if not _STAMPED_NAME.fullmatch(kept.name):
-        return False
-    return kept.name != _kept_name(_original_name(kept.name), kept.mtime)
+    stamped = _STAMPED_NAME.fullmatch(kept.name)
+    return stamped is not None and kept.name != _kept_name(stamped["original"], kept.mtime)
 
 
 def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequence[SnapshotCopy]) -> list[_Outcome]:
@@ -157,29 +154,30 @@ def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequenc
             return error.reason
         return ""
 
-    outcomes = []
-    has_copied = False
-    for file in files:
-        path = posixpath.join(directory, _kept_name(file.name, file.mtime))
-        is_link_enough = has_time_of_day(file.name)
-        if is_link_enough and not try_action(link_snapshot(file.path, path)):
-            outcomes.append(_Outcome(file, path))
-            continue
-        reserve = Reserve(
-            beside_etcd=file.db_size + JOIN_MARGIN,  # for a defragmentation and two WAL segments
-            elsewhere=min(file.size, JOIN_MARGIN),
-            etcd_dirs=_list_etcd_directories(node, unknown=directory),
-            # Of the files that a job may overwrite tonight, the one with the most data is worth an eviction.
-            thresholds=_EVICTION_THRESHOLDS if has_copied or is_link_enough else (),
-        )
-        problem = try_action(copy_snapshot(file.path, path, file.size, reserve))
-        has_copied |= not (problem or is_link_enough)
-        if problem:
-            link = posixpath.join(directory, _kept_name(file.name, file.mtime, _LINKED))
-            is_linked = not is_link_enough and not try_action(link_snapshot(file.path, link))
-            path = link if is_linked else ""
-        outcomes.append(_Outcome(file, path, problem))
-    return outcomes
+    def path_of(file: SnapshotCopy, prefix: str = _KEPT) -> str:
+        return posixpath.join(directory, _kept_name(file.name, file.mtime, prefix))
+
+    def try_copy(file: SnapshotCopy, *, percent: int = 0, thresholds: tuple[int, ...] = ()) -> str:
+        beside_etcd = file.db_size + JOIN_MARGIN  # for a defragmentation and two WAL segments
+        etcd_dirs = _list_etcd_directories(node, unknown=directory)
+        reserve = Reserve(beside_etcd, min(file.size, JOIN_MARGIN), etcd_dirs, percent, thresholds)
+        return try_action(copy_snapshot(file.path, path_of(file), file.size, reserve))
+
+    timed = [file for file in files if has_time_of_day(file.name)]
+    unlinked = [file for file in timed if try_action(link_snapshot(file.path, path_of(file)))]
+    outcomes = {file.path: _Outcome(file, path_of(file)) for file in files}
+    # Of the files that a job may overwrite tonight, the first that fits has the most data, and is worth an eviction.
+    thresholds: tuple[int, ...] = ()
+    for file in (each for each in files if each not in timed):
+        if problem := try_copy(file, thresholds=thresholds):
+            link = path_of(file, _LINKED)
+            outcomes[file.path] = _Outcome(file, "" if try_action(link_snapshot(file.path, link)) else link, problem)
+        else:
+            thresholds = _EVICTION_THRESHOLDS
+    for file in unlinked:
+        if problem := try_copy(file, percent=max(_EVICTION_THRESHOLDS)):
+            outcomes[file.path] = _Outcome(file, "", problem)
+    return list(outcomes.values())
 
 
 def _list_etcd_directories(node: NodeFacts, *, unknown: str) -> tuple[str, ...]:

@@ -48,7 +48,7 @@ def leave_free(lab, mib):
     lab.shell("etcd1", f"fallocate -l {free - int(mib * 2**20)} /opt/rke/other")
 
 
-def test_on_a_small_volume_copies_stop_at_an_eviction_threshold_and_outlive_an_overwrite(fleet: Fleet) -> None:
+def test_on_a_kubelets_disk_copies_stop_at_an_eviction_threshold_and_outlive_an_overwrite(fleet: Fleet) -> None:
     lab, tool = fleet(1)
     lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
     try:
@@ -57,6 +57,7 @@ def test_on_a_small_volume_copies_stop_at_an_eviction_threshold_and_outlive_an_o
             lab.client().put(f"/{day}", "1")
             saved(tool, day)
         everything = content(lab, "etcd1")
+        lab.shell("etcd1", "mkdir -p /opt/rke/kubelet && ln -sT /opt/rke/kubelet /var/lib/kubelet")
         leave_free(lab, 11.5)  # MiB, where 15% is 9.6
         destroy(lab)
         promised, _, exposed = restored(tool, lab, "Sat")["next"].partition("until you delete it")
@@ -67,13 +68,14 @@ def test_on_a_small_volume_copies_stop_at_an_eviction_threshold_and_outlive_an_o
         restored(tool, lab, copy, "--replace-living")
         assert content(lab, "etcd1") == everything
     finally:
-        lab.shell("etcd1", "umount /opt/rke")
+        lab.shell("etcd1", "rm -f /var/lib/kubelet; umount /opt/rke")
 
 
-def test_all_snapshots_are_copied_on_a_volume_that_stays_above_the_threshold(fleet: Fleet) -> None:
+def test_all_snapshots_are_copied_on_a_volume_that_no_kubelet_uses(fleet: Fleet) -> None:
     lab, tool = fleet(1)
     lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
     try:
+        lab.client().put("/ballast", random.Random(1).randbytes(600_000).hex())
         for day in ("Sat", "Sun", "Mon"):
             lab.client().put(f"/{day}", "1")
             saved(tool, day)

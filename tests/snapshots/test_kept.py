@@ -92,14 +92,15 @@ def test_a_past_date_in_a_name_may_be_a_fixed_one_so_the_file_outlives_an_overwr
     assert kept_path(cluster).read_bytes() == snapshot_at(revision)
 
 
-def limit_disk(cluster, monkeypatch, free, *, size=10 << 20, has_etcd=False):
+def limit_disk(cluster, monkeypatch, free, *, size=10 << 20, has_etcd=False, has_kubelet=True):
     """Leave `free` KiB of `size` beside the snapshots. The copies are taken from that."""
     cluster.more_facts = {"data": DataDir("/etcd", "/etcd", True, True, "/runs")}
     stat = f"""stat() {{
   case $* in
     -f*/etcd) echo '{size if has_etcd else 2 * size} * 1024' ;;
+    -f*/var/lib/*) {f"echo '{size} * 1024'" if has_kubelet else "return 1"} ;;
     -f*%b*) echo '{size} * 1024' ;;
-    -f*) echo $(({free} - $(cat {TOP}/rke/fleetrecover/kept/kept* 2>/dev/null | wc -c) / 1024)) 1024 ;;
+    -f*) echo $(({free} - $(cat {TOP}/rke/fleetrecover/kept/[!l]* 2>/dev/null | wc -c) / 1024)) 1024 ;;
     *) command stat "$@" ;;
   esac
 }}
@@ -161,15 +162,65 @@ def test_a_file_that_does_not_fit_takes_no_room_from_the_next(cluster, monkeypat
     assert "Sun.db" in promised and "Mon.db" in exposed
 
 
-@pytest.mark.parametrize(("percent", "is_copied"), [(17.5, True), (15.5, False)])
-def test_no_copy_in_place_of_a_failed_link_crosses_an_eviction_threshold(cluster, monkeypatch, percent, is_copied):
+def test_the_eviction_thresholds_do_not_apply_to_a_volume_for_backups(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    for day in ("Sun", "Mon"):
+        take(cluster, f"{day}.db", value=bytes(1 << 20))
+    limit_disk(cluster, monkeypatch, int(16.5 * 1024), size=100 * 1024, has_kubelet=False)
+    assert "hard link" not in cluster.restore(*restored)
+    assert len(cluster.kept_files()) == 2
+
+
+def break_links(cluster, monkeypatch):
+    run_script, fault = cluster.run_script, 'ln() { echo "Invalid cross-device link" >&2; return 1; }\n'
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
+
+
+@pytest.mark.parametrize(("percent", "is_copied"), [(17.5, True), (15.5, False), (9, False)])
+def test_a_copy_in_place_of_a_failed_link_leaves_15_percent_free(cluster, monkeypatch, percent, is_copied):
     _, *restored = take(cluster)
     take(cluster, value=bytes(1 << 20))
     limit_disk(cluster, monkeypatch, int(percent * 1024), size=100 * 1024)
-    run_script, fault = cluster.run_script, 'ln() { echo "Invalid cross-device link" >&2; return 1; }\n'
-    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
+    break_links(cluster, monkeypatch)
     assert ("could not be kept" not in cluster.restore(*restored)) is is_copied
     assert bool(cluster.kept_files()) is is_copied
+
+
+def test_a_name_that_may_be_overwritten_is_copied_before_one_whose_link_has_failed(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    take(cluster, "nightly.db", value=bytes(1 << 20))
+    take(cluster, value=bytes(1 << 20))
+    limit_disk(cluster, monkeypatch, int(17.5 * 1024), size=100 * 1024)
+    break_links(cluster, monkeypatch)
+    cluster.restore(*restored)
+    assert kept_path(cluster).name.endswith("nightly.db")
+
+
+def test_no_copy_replaces_a_kept_file(cluster):
+    _, *restored = take(cluster)
+    name, revision, _ = take(cluster, "etcd-%Y%m%d-%H%M.db")
+    cluster.restore(*restored)
+    cluster.path_of("etcd1", name).unlink()
+    _, *restored = take(cluster)
+    cluster.now += HOUR
+    cluster.write()
+    cluster.store("etcd1", name)
+    assert "could not be kept" in cluster.restore(*restored)
+    assert (cluster.directory / "etcd1/rke/fleetrecover/kept" / name).read_bytes() == snapshot_at(revision)
+
+
+def test_a_link_that_its_job_has_overwritten_does_not_count_as_keeping_the_new_data(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    take(cluster, "nightly.db")
+    with monkeypatch.context() as patch:
+        limit_disk(cluster, patch, 0)
+        assert "hard link" in cluster.restore(*restored)
+    _, *restored = take(cluster)
+    _, revision, _ = take(cluster, "nightly.db")
+    assert "stays in" in cluster.restore(*restored)
+    cluster.store("etcd1", "nightly.db")
+    [copy] = (cluster.directory / "etcd1/rke/fleetrecover/kept").glob("kept-*")
+    assert copy.read_bytes() == snapshot_at(revision)
 
 
 def test_a_copy_that_fails_leaves_only_a_link(cluster, monkeypatch):
