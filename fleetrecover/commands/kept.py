@@ -13,8 +13,13 @@ from fleetrecover.commands.space import check_free_kib, kib_with_margin, read_fr
 from fleetrecover.model import Command, Result
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
-_KUBELET_DIRS = "/var/lib/kubelet /var/lib/docker /var/lib/containerd /var/lib/containers"
-"""The default directories of a kubelet and of the images, whose file systems it watches."""
+# A kubelet watches the file systems of its own directory and of the images. Two disks can have one size, but hardly one use.
+_IS_KUBELET_DISK = define_shell_function(
+    "is_kubelet_disk",
+    """test -d /var/lib/kubelet || test -d /etc/kubernetes || return 1
+stat -f -c '%b %f' "$1" /var/lib/kubelet /var/lib/docker /var/lib/containerd /var/lib/containers 2>/dev/null |
+  awk 'NR == 1 { own = $0 } NR > 1 && $0 == own { found = 1 } END { exit !found }'""",
+)
 # A directory that does not exist yet will be created on the file system of its nearest parent.
 _NEAREST = define_shell_function("nearest", 'near=$1\nwhile [ ! -d "$near" ]; do near=$(dirname "$near"); done')
 
@@ -101,12 +106,12 @@ def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[str]:
         """  [ "$(stat -f -c '%b * %S' "$d" || echo "$disk")" = "$disk" ] || continue""",
         f"  reserve={reserve.beside_etcd // 1024}",
         "done",
+        _IS_KUBELET_DISK,
         f"percent={reserve.percent}",
         f"free=$({read_free_kib(quote(directory))})",
         f"for threshold in {' '.join(map(str, reserve.thresholds))}; do",
         '  [ "${free:-0}" -ge $(($disk / 1024 * threshold / 100)) ] || continue',
-        f"""  stat -f -c '%b * %S' {_KUBELET_DIRS} 2>/dev/null | grep -qxF "$disk" || continue""",
-        "  percent=$threshold",
+        f"  if is_kubelet_disk {quote(directory)}; then percent=$threshold; fi",
         "done",
         "share=$(($disk / 1024 * percent / 100))",
         '[ "$reserve" -ge "$share" ] || reserve=$share',

@@ -17,7 +17,6 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.kept import Reserve, copy_snapshot, kept_directory, link_snapshot, read_snapshot_marks
 from fleetrecover.commands.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import join
-from fleetrecover.commands.snapshots import SnapshotFile
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import NodeFacts, Survey
@@ -88,33 +87,36 @@ def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache
     return as_advice(*lines)
 
 
-def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, host: Host) -> list[SnapshotCopy]:
-    """Return a host's marked snapshots that are ahead, the highest revision first. Raises StoreError, RemoteError."""
+def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, host: Host) -> Iterator[SnapshotCopy]:
+    """Yield a host's marked snapshots that are ahead, newest first. Raises StoreError, RemoteError."""
     snapshots = survey.fleet.etcd.snapshots
     marks: dict[str, list[LostRevisions]] = {}
     for name, lost in NodeReader(host, transport).read(read_snapshot_marks(SchedulePaths(snapshots))):
         if not name.startswith(PREFIX):  # the schedule reads the marks
             marks.setdefault(name, []).append(lost)
     if not marks:
-        return []
+        return
     # Only the revision matters, so no file is verified.
     store = HostStore(
         host, transport, snapshots, cache=cache, above=ANY_REVISION, now=furthest_ahead_clock_time(survey)
     )
     listed = store.read_directory()
     kept = {(file.size, file.mtime, file.name) for file in listed.files if file.is_kept}
-
-    def is_handled(file: SnapshotFile) -> bool:
-        # A link that was overwritten has the new size and time too, but the old time in its name.
-        names = (_kept_name(file.name, file.mtime, prefix) for prefix in (_KEPT, _LINKED))
-        return file.is_kept or any((file.size, file.mtime, name) in kept for name in names)
-
-    unkept = tuple(file for file in listed.files if file.name in marks and not is_handled(file))
-    ahead: dict[str, SnapshotCopy] = {}
+    # A link that was overwritten has the new size and time too, but the old time in its name.
+    unkept = tuple(
+        file
+        for file in listed.files
+        if file.name in marks
+        and not file.is_kept
+        and (file.size, file.mtime, _kept_name(file.name, file.mtime)) not in kept
+    )
+    seen: set[str] = set()
     for order in AgeOrder:
         opened = store.open_newest(replace(listed, files=unkept), len(unkept), order)
-        ahead |= {file.path: file for file in _take_while_ahead(survey, opened, marks)}
-    return sorted(ahead.values(), key=lambda file: file.revision or 0, reverse=True)
+        for file in _take_while_ahead(survey, opened, marks):
+            if file.path not in seen:
+                seen.add(file.path)
+                yield file
 
 
 def _take_while_ahead(
@@ -143,8 +145,8 @@ def shares_overwrites(kept: SnapshotCopy) -> bool:
     return stamped is not None and kept.name != _kept_name(stamped["original"], kept.mtime)
 
 
-def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequence[SnapshotCopy]) -> list[_Outcome]:
-    """Link or copy a host's files, which are given highest revision first. Raises RemoteError."""
+def _keep_files(survey: Survey, transport: Transport, host: Host, files: Iterable[SnapshotCopy]) -> list[_Outcome]:
+    """Link or copy each file before the next is read, because the run may be interrupted. Raises RemoteError."""
     directory, node = kept_directory(survey.fleet.etcd.snapshots), survey.node(host.name)
 
     def try_action(action: Action) -> str:
@@ -158,26 +160,32 @@ def _keep_files(survey: Survey, transport: Transport, host: Host, files: Sequenc
         return posixpath.join(directory, _kept_name(file.name, file.mtime, prefix))
 
     def try_copy(file: SnapshotCopy, *, percent: int = 0, thresholds: tuple[int, ...] = ()) -> str:
-        beside_etcd = file.db_size + JOIN_MARGIN  # for a defragmentation and two WAL segments
         etcd_dirs = _list_etcd_directories(node, unknown=directory)
-        reserve = Reserve(beside_etcd, min(file.size, JOIN_MARGIN), etcd_dirs, percent, thresholds)
+        reserve = Reserve(file.db_size + JOIN_MARGIN, min(file.size, JOIN_MARGIN), etcd_dirs, percent, thresholds)
         return try_action(copy_snapshot(file.path, path_of(file), file.size, reserve))
 
-    timed = [file for file in files if has_time_of_day(file.name)]
-    unlinked = [file for file in timed if try_action(link_snapshot(file.path, path_of(file)))]
-    outcomes = {file.path: _Outcome(file, path_of(file)) for file in files}
-    # Of the files that a job may overwrite tonight, the first that fits has the most data, and is worth an eviction.
-    thresholds: tuple[int, ...] = ()
-    for file in (each for each in files if each not in timed):
-        if problem := try_copy(file, thresholds=thresholds):
+    outcomes: list[_Outcome] = []
+    unlinked: list[SnapshotCopy] = []
+    highest_copied = 0
+    for file in files:
+        if has_time_of_day(file.name):
+            if try_action(link_snapshot(file.path, path_of(file))):
+                unlinked.append(file)
+            else:
+                outcomes.append(_Outcome(file, path_of(file)))
+            continue
+        # Of the files that a job may overwrite tonight, the one with the most data is worth an eviction.
+        revision = file.revision or 0
+        if problem := try_copy(file, thresholds=() if revision > highest_copied else _EVICTION_THRESHOLDS):
             link = path_of(file, _LINKED)
-            outcomes[file.path] = _Outcome(file, "" if try_action(link_snapshot(file.path, link)) else link, problem)
+            outcomes.append(_Outcome(file, "" if try_action(link_snapshot(file.path, link)) else link, problem))
         else:
-            thresholds = _EVICTION_THRESHOLDS
+            highest_copied = max(highest_copied, revision)
+            outcomes.append(_Outcome(file, path_of(file)))
     for file in unlinked:
-        if problem := try_copy(file, percent=max(_EVICTION_THRESHOLDS)):
-            outcomes[file.path] = _Outcome(file, "", problem)
-    return list(outcomes.values())
+        problem = try_copy(file, percent=max(_EVICTION_THRESHOLDS))
+        outcomes.append(_Outcome(file, "" if problem else path_of(file), problem))
+    return outcomes
 
 
 def _list_etcd_directories(node: NodeFacts, *, unknown: str) -> tuple[str, ...]:

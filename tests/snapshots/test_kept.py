@@ -17,6 +17,7 @@ from fleetrecover.snapshots.marks import (
     release_marks_of_undone_restore,
 )
 from fleetrecover.snapshots.prune import plan_pruning
+from fleetrecover.snapshots.store import HostStore, StoreError
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.cache import ReadCache
 from tests.commands.shells import EACH_SHELL
@@ -92,18 +93,19 @@ def test_a_past_date_in_a_name_may_be_a_fixed_one_so_the_file_outlives_an_overwr
     assert kept_path(cluster).read_bytes() == snapshot_at(revision)
 
 
-def limit_disk(cluster, monkeypatch, free, *, size=10 << 20, has_etcd=False, has_kubelet=True):
+def limit_disk(cluster, monkeypatch, free, *, size=10 << 20, has_etcd=False, kubelet="this disk"):
     """Leave `free` KiB of `size` beside the snapshots. The copies are taken from that."""
     cluster.more_facts = {"data": DataDir("/etcd", "/etcd", True, True, "/runs")}
     stat = f"""stat() {{
   case $* in
     -f*/etcd) echo '{size if has_etcd else 2 * size} * 1024' ;;
-    -f*/var/lib/*) {f"echo '{size} * 1024'" if has_kubelet else "return 1"} ;;
+    -f*/var/lib/*) echo {size} {free}; echo {size} {size if kubelet == "another disk" else free} ;;
     -f*%b*) echo '{size} * 1024' ;;
     -f*) echo $(({free} - $(cat {TOP}/rke/fleetrecover/kept/[!l]* 2>/dev/null | wc -c) / 1024)) 1024 ;;
     *) command stat "$@" ;;
   esac
 }}
+test() {{ case $2 in /var/lib/kubelet|/etc/kubernetes) return {int(kubelet == "none")} ;; esac; [ "$@" ]; }}
 """
     run_script = cluster.run_script
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, stat + text, sent))
@@ -132,25 +134,63 @@ def test_a_copy_leaves_etcds_margin_free_on_etcds_disk_and_its_own_size_elsewher
     [
         (18.5, ["Mon", "Sun"]),
         (16.5, ["Mon"]),
-        (14.5, ["Mon", "Sun", "Sat"]),
+        (15.5, ["Mon", "Sun", "Sat"]),  # the first copy may cross a threshold
         (12.5, ["Mon"]),
         (5.5, ["Mon", "Sun", "Sat"]),
     ],
 )
-def test_further_copies_go_by_revision_and_cross_no_eviction_threshold(cluster, monkeypatch, shell, percent, copied):
+def test_further_copies_cross_no_eviction_threshold(cluster, monkeypatch, shell, percent, copied):
     cluster.shell = shell
     _, *restored = take(cluster)
-    days = ["Fri", "Sat", "Sun", "Mon"]
+    days = ["Sat", "Sun", "Mon"]
     for day in days:
         take(cluster, f"{day}.db", value=bytes(1 << 20))
-    cluster.now += DAY
-    cluster.store("etcd1", "Fri.db", cluster.path_of("etcd1", "Fri.db").read_bytes())  # newer, with less data
     limit_disk(cluster, monkeypatch, int(percent * 1024), size=100 * 1024)
     promised, _, exposed = cluster.restore(*restored).partition("until you delete it")
     assert {day for day in days if f"{day}.db" in promised} == set(copied)
     assert {day for day in days if f"{day}.db" in exposed} == set(days) - set(copied)
     assert {day for day in days if cluster.path_of("etcd1", f"{day}.db").stat().st_nlink == 1} == set(copied)
-    assert cluster.restore(*restored) == "", "a later run takes no more of the disk"
+
+
+def test_the_highest_revision_may_cross_a_threshold_behind_a_newer_file(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    for day in ("Sun", "Mon"):
+        take(cluster, f"{day}.db", value=bytes(1 << 20))
+    cluster.now += DAY
+    cluster.store("etcd1", "Sun.db", cluster.path_of("etcd1", "Sun.db").read_bytes())
+    limit_disk(cluster, monkeypatch, int(16.5 * 1024), size=100 * 1024)
+    assert "hard link" not in cluster.restore(*restored)
+    assert cluster.path_of("etcd1", "Mon.db").stat().st_nlink == 1
+
+
+def test_a_later_run_copies_what_an_earlier_one_could_only_link(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    _, revision, _ = take(cluster, "nightly.db")
+    with monkeypatch.context() as patch:
+        limit_disk(cluster, patch, 0)
+        assert "hard link" in cluster.restore(*restored)
+    assert "stays in" in cluster.restore(*restored)
+    cluster.store("etcd1", "nightly.db")
+    [copy] = (cluster.directory / "etcd1/rke/fleetrecover/kept").glob("kept-*")
+    assert copy.read_bytes() == snapshot_at(revision)
+
+
+@pytest.mark.parametrize("form", ["%Y-%m-%dT%H:%M:%SZ_etcd", "hour-%H.db"])
+def test_each_snapshot_is_kept_before_the_next_is_read(cluster, monkeypatch, form):
+    _, *restored = take(cluster)
+    take(cluster, form)
+    newest, *_ = take(cluster, form)
+    open_newest = HostStore.open_newest
+
+    def fail_after_one(*arguments):
+        yield next(open_newest(*arguments))
+        raise StoreError("the connection was lost")
+
+    monkeypatch.setattr(
+        "fleetrecover.snapshots.kept.HostStore", type("Cut", (HostStore,), {"open_newest": fail_after_one})
+    )
+    assert "could not be read" in cluster.restore(*restored)
+    assert kept_path(cluster).name.endswith(newest)
 
 
 def test_a_file_that_does_not_fit_takes_no_room_from_the_next(cluster, monkeypatch):
@@ -162,11 +202,12 @@ def test_a_file_that_does_not_fit_takes_no_room_from_the_next(cluster, monkeypat
     assert "Sun.db" in promised and "Mon.db" in exposed
 
 
-def test_the_eviction_thresholds_do_not_apply_to_a_volume_for_backups(cluster, monkeypatch):
+@pytest.mark.parametrize("kubelet", ["none", "another disk"])
+def test_the_eviction_thresholds_apply_only_to_a_kubelets_disk(cluster, monkeypatch, kubelet):
     _, *restored = take(cluster)
     for day in ("Sun", "Mon"):
         take(cluster, f"{day}.db", value=bytes(1 << 20))
-    limit_disk(cluster, monkeypatch, int(16.5 * 1024), size=100 * 1024, has_kubelet=False)
+    limit_disk(cluster, monkeypatch, int(16.5 * 1024), size=100 * 1024, kubelet=kubelet)
     assert "hard link" not in cluster.restore(*restored)
     assert len(cluster.kept_files()) == 2
 
