@@ -13,12 +13,18 @@ from fleetrecover.commands.space import check_free_kib, kib_with_margin, read_fr
 from fleetrecover.model import Command, Result
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
-# A kubelet watches the file systems of its own directory and of the images. Two disks can have one size, but hardly one use.
-_IS_KUBELET_DISK = define_shell_function(
-    "is_kubelet_disk",
-    """test -d /var/lib/kubelet || test -d /etc/kubernetes || return 1
-stat -f -c '%b %f' "$1" /var/lib/kubelet /var/lib/docker /var/lib/containerd /var/lib/containers 2>/dev/null |
-  awk 'NR == 1 { own = $0 } NR > 1 && $0 == own { found = 1 } END { exit !found }'""",
+_IMAGES = "/var/lib/docker /var/lib/containerd /var/lib/containers"
+_EVICTION_THRESHOLDS = {10: f"/var/lib/kubelet {_IMAGES}", 15: _IMAGES}
+"""A kubelet's defaults: the percent that has to be free on the disks of these directories, or it evicts pods."""
+# Two disks can have one size, but hardly the same free space too.
+_SHARES_DISK = define_shell_function(
+    "shares_disk",
+    """stat -f -c '%b %f' "$@" 2>/dev/null | awk 'NR == 1 { own = $0 } NR > 1 && $0 == own { found = 1 } END { exit !found }'""",
+)
+# Subvolumes of btrfs have one size, and datasets of ZFS have one free space. A directory that cannot be read may be anywhere.
+_IS_OTHER_DISK = define_shell_function(
+    "is_other_disk",
+    """stat -f -c '%b %a' "$1" "$2" | awk 'NR == 1 { b = $1; a = $2 } END { exit !(NR == 2 && $1 != b && $2 != a) }'""",
 )
 # A directory that does not exist yet will be created on the file system of its nearest parent.
 _NEAREST = define_shell_function("nearest", 'near=$1\nwhile [ ! -d "$near" ]; do near=$(dirname "$near"); done')
@@ -62,14 +68,14 @@ def link_snapshot(path: str, target: str) -> Action:
 class Reserve:
     """The bytes that have to stay free after a copy, on a file system of `etcd_dirs` and on any other.
 
-    That is at least `percent` of the disk. A kubelet's disk that has one of the `thresholds` free has to keep that percent.
+    That is at least `percent` of the disk. With `spares_pods`, a disk above an eviction threshold also has to stay above it.
     """
 
     beside_etcd: int
     elsewhere: int
     etcd_dirs: tuple[str, ...]
     percent: int = 0
-    thresholds: tuple[int, ...] = ()
+    spares_pods: bool = False
 
 
 def copy_snapshot(path: str, target: str, size: int, reserve: Reserve) -> Action:
@@ -97,23 +103,22 @@ def copy_snapshot(path: str, target: str, size: int, reserve: Reserve) -> Action
 
 
 def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[str]:
-    """Return lines that set `reserve`. A file system is known by its size, since btrfs has a device for each subvolume."""
+    """Return lines that set `reserve`."""
+    kept = quote(directory)
+    # k3s and RKE2 have other thresholds, and no /etc/kubernetes.
+    thresholds = [
+        f'if [ -d /etc/kubernetes ] && [ "${{free:-0}}" -ge $((disk * {percent} / 100)) ] && shares_disk {kept} {watched}; '
+        f"then percent={percent}; fi"
+        for percent, watched in _EVICTION_THRESHOLDS.items()
+    ]
     return [
-        f"disk=$(stat -f -c '%b * %S' {quote(directory)})",
+        _IS_OTHER_DISK,
         f"reserve={reserve.elsewhere // 1024}",
-        f"for d in {join(reserve.etcd_dirs)}; do",
-        # A directory that cannot be read may be on this file system.
-        """  [ "$(stat -f -c '%b * %S' "$d" || echo "$disk")" = "$disk" ] || continue""",
-        f"  reserve={reserve.beside_etcd // 1024}",
-        "done",
-        _IS_KUBELET_DISK,
+        f'for d in {join(reserve.etcd_dirs)}; do is_other_disk {kept} "$d" || reserve={reserve.beside_etcd // 1024}; done',
+        f"disk=$(($(stat -f -c '%b * %S' {kept}) / 1024))",
         f"percent={reserve.percent}",
-        f"free=$({read_free_kib(quote(directory))})",
-        f"for threshold in {' '.join(map(str, reserve.thresholds))}; do",
-        '  [ "${free:-0}" -ge $(($disk / 1024 * threshold / 100)) ] || continue',
-        f"  if is_kubelet_disk {quote(directory)}; then percent=$threshold; fi",
-        "done",
-        "share=$(($disk / 1024 * percent / 100))",
+        *([_SHARES_DISK, f"free=$({read_free_kib(kept)})", *thresholds] if reserve.spares_pods else ()),
+        f"share=$((disk * percent / 100 - {kib_with_margin(0)}))",
         '[ "$reserve" -ge "$share" ] || reserve=$share',
     ]
 

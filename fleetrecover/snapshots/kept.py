@@ -37,8 +37,8 @@ _RKE_RETENTION = timedelta(hours=72)
 """The default of RKE's rolling snapshots."""
 _UNDATED_BEHIND = 3
 """A file without a time in its name may be a new copy of an old snapshot, so it takes this many to end the search."""
-_EVICTION_THRESHOLDS = (10, 15)
-"""The free percent of its own disk, and of that with the images, below which a kubelet evicts pods by default."""
+_FREE_PERCENT = 15
+"""The share of a disk that copies in place of failed links leave free, so that no kubelet evicts pods."""
 _KEPT, _LINKED = "kept", "linked"
 _STAMPED_NAME = re.compile(rf"({_KEPT}|{_LINKED})-\d{{8}}T\d{{6}}Z-(?P<original>.+)")
 
@@ -159,9 +159,9 @@ def _keep_files(survey: Survey, transport: Transport, host: Host, files: Iterabl
     def path_of(file: SnapshotCopy, prefix: str = _KEPT) -> str:
         return posixpath.join(directory, _kept_name(file.name, file.mtime, prefix))
 
-    def try_copy(file: SnapshotCopy, *, percent: int = 0, thresholds: tuple[int, ...] = ()) -> str:
+    def try_copy(file: SnapshotCopy, *, percent: int = 0, spares_pods: bool = False) -> str:
         etcd_dirs = _list_etcd_directories(node, unknown=directory)
-        reserve = Reserve(file.db_size + JOIN_MARGIN, min(file.size, JOIN_MARGIN), etcd_dirs, percent, thresholds)
+        reserve = Reserve(file.db_size + JOIN_MARGIN, min(file.size, JOIN_MARGIN), etcd_dirs, percent, spares_pods)
         return try_action(copy_snapshot(file.path, path_of(file), file.size, reserve))
 
     outcomes: list[_Outcome] = []
@@ -176,14 +176,14 @@ def _keep_files(survey: Survey, transport: Transport, host: Host, files: Iterabl
             continue
         # Of the files that a job may overwrite tonight, the one with the most data is worth an eviction.
         revision = file.revision or 0
-        if problem := try_copy(file, thresholds=() if revision > highest_copied else _EVICTION_THRESHOLDS):
+        if problem := try_copy(file, spares_pods=revision <= highest_copied):
             link = path_of(file, _LINKED)
             outcomes.append(_Outcome(file, "" if try_action(link_snapshot(file.path, link)) else link, problem))
         else:
             highest_copied = max(highest_copied, revision)
             outcomes.append(_Outcome(file, path_of(file)))
     for file in unlinked:
-        problem = try_copy(file, percent=max(_EVICTION_THRESHOLDS))
+        problem = try_copy(file, percent=_FREE_PERCENT)
         outcomes.append(_Outcome(file, "" if problem else path_of(file), problem))
     return outcomes
 

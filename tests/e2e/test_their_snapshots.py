@@ -43,9 +43,11 @@ def test_a_recovery_keeps_and_names_the_snapshot_that_is_ahead_of_its_survivor(f
     assert lab.host("etcd2").path(f"/opt/rke/fleetrecover/kept/{ahead}").is_file()
 
 
-def leave_free(lab, mib):
-    free = int(lab.shell("etcd1", "df --output=avail -B1 /opt/rke | tail -n 1"))
-    lab.shell("etcd1", f"fallocate -l {free - int(mib * 2**20)} /opt/rke/other")
+def leave_room_for_one_copy(lab):
+    """Fill the volume of 64 MiB, so that a copy of Mon.zip leaves 10% free, and one of Sun.zip then does not."""
+    sizes = f"stat -c %s {DIRECTORY}/Mon.zip {DIRECTORY}/Sun.zip; df --output=avail -B1 /opt/rke | tail -n 1"
+    monday, sunday, free = map(int, lab.shell("etcd1", sizes).split())
+    lab.shell("etcd1", f"fallocate -l {free - (64 << 20) // 10 - monday - sunday // 2} /opt/rke/other")
 
 
 def test_on_a_kubelets_disk_copies_stop_at_an_eviction_threshold_and_outlive_an_overwrite(fleet: Fleet) -> None:
@@ -58,7 +60,7 @@ def test_on_a_kubelets_disk_copies_stop_at_an_eviction_threshold_and_outlive_an_
             saved(tool, day)
         everything = content(lab, "etcd1")
         lab.shell("etcd1", "mkdir -p /opt/rke/kubelet && ln -sT /opt/rke/kubelet /var/lib/kubelet")
-        leave_free(lab, 11.5)  # MiB, where 15% is 9.6
+        leave_room_for_one_copy(lab)
         destroy(lab)
         promised, _, exposed = restored(tool, lab, "Sat")["next"].partition("until you delete it")
         assert "Mon.zip" in promised and "Sun.zip" in exposed
@@ -80,7 +82,7 @@ def test_all_snapshots_are_copied_on_a_volume_that_no_kubelet_uses(fleet: Fleet)
             lab.client().put(f"/{day}", "1")
             saved(tool, day)
         sunday = lab.shell("etcd1", f"sha256sum < {DIRECTORY}/Sun.zip")
-        leave_free(lab, 11.5)
+        leave_room_for_one_copy(lab)
         destroy(lab)
         assert "hard link" not in restored(tool, lab, "Sat")["next"]
         lab.shell("etcd1", f": > {DIRECTORY}/Sun.zip")

@@ -435,7 +435,7 @@ def _snapshots() -> Iterator[Made]:
     yield "link_snapshot", kept.link_snapshot("/s/a b", "/kept/a b")
     yield (
         "copy_snapshot",
-        kept.copy_snapshot("/s/a b", "/kept/a b", 10**8, kept.Reserve(2**27, 10**8, ("/d", "/w"), 0, (10, 15))),
+        kept.copy_snapshot("/s/a b", "/kept/a b", 10**8, kept.Reserve(2**27, 10**8, ("/d", "/w"), spares_pods=True)),
     )
     yield "leave_token", kept.leave_token(["/a b", "/c"], ".token")
     yield "find_token", kept.find_token(["/a b", "/c"], ".token")

@@ -93,34 +93,45 @@ def test_a_past_date_in_a_name_may_be_a_fixed_one_so_the_file_outlives_an_overwr
     assert kept_path(cluster).read_bytes() == snapshot_at(revision)
 
 
-def limit_disk(cluster, monkeypatch, free, *, size=10 << 20, has_etcd=False, kubelet="this disk"):
-    """Leave `free` KiB of `size` beside the snapshots. The copies are taken from that."""
+def limit_disk(
+    cluster, monkeypatch, free, *, size=10 << 20, etcd="another disk", holds="/var/lib/*", has_kubernetes=True
+):
+    """Leave `free` KiB of `size` beside the snapshots, on a disk that also `holds` other directories. Copies take from that."""
     cluster.more_facts = {"data": DataDir("/etcd", "/etcd", True, True, "/runs")}
+    if has_kubernetes:
+        (cluster.directory / "etcd1/etc/kubernetes").mkdir(parents=True, exist_ok=True)
+    of_etcd = {"this disk": f"{size} $left", "this pool": f"{2 * size} $left", "another disk": f"{2 * size} {size}"}
     stat = f"""stat() {{
-  case $* in
-    -f*/etcd) echo '{size if has_etcd else 2 * size} * 1024' ;;
-    -f*/var/lib/*) echo {size} {free}; echo {size} {size if kubelet == "another disk" else free} ;;
-    -f*%b*) echo '{size} * 1024' ;;
-    -f*) echo $(({free} - $(cat {TOP}/rke/fleetrecover/kept/[!l]* 2>/dev/null | wc -c) / 1024)) 1024 ;;
-    *) command stat "$@" ;;
+  [ "$1" = -f ] || {{ command stat "$@"; return; }}
+  left=$(({free} - $(cat {TOP}/rke/fleetrecover/kept/[!l]* 2>/dev/null | wc -c) / 1024))
+  case $3 in
+    '%a %S') echo $left 1024; return ;;
+    '%b * %S') echo '{size} * 1024'; return ;;
   esac
+  shift 3
+  for each; do
+    case $each in
+      /etcd) echo {of_etcd[etcd]} ;;
+      */kept|{holds}) echo {size} $left ;;
+      *) echo {size} {size} ;;
+    esac
+  done
 }}
-test() {{ case $2 in /var/lib/kubelet|/etc/kubernetes) return {int(kubelet == "none")} ;; esac; [ "$@" ]; }}
 """
     run_script = cluster.run_script
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, stat + text, sent))
 
 
 @pytest.mark.parametrize(("spare", "is_copied"), [(0, True), (-2, False)])
-@pytest.mark.parametrize("has_etcd", [False, True])
+@pytest.mark.parametrize("etcd", ["this disk", "this pool", "another disk"])
 def test_a_copy_leaves_etcds_margin_free_on_etcds_disk_and_its_own_size_elsewhere(
-    cluster, monkeypatch, spare, has_etcd, is_copied
+    cluster, monkeypatch, spare, etcd, is_copied
 ):
     _, *restored = take(cluster)
     _, revision, _ = take(cluster, "nightly.db")
     size = len(snapshot_at(revision)) // 1024
-    reserve = JOIN_MARGIN // 1024 if has_etcd else size
-    limit_disk(cluster, monkeypatch, size + 1024 + reserve + spare, has_etcd=has_etcd)
+    reserve = size if etcd == "another disk" else JOIN_MARGIN // 1024
+    limit_disk(cluster, monkeypatch, size + 1024 + reserve + spare, etcd=etcd)
     ending = cluster.restore(*restored)
     assert ("stays in" in ending, "not from an overwrite" in ending) == (is_copied, not is_copied)
     assert ("stays until you delete" in cluster.type("list --no-loss")[1]) is is_copied
@@ -132,10 +143,10 @@ def test_a_copy_leaves_etcds_margin_free_on_etcds_disk_and_its_own_size_elsewher
 @pytest.mark.parametrize(
     ("percent", "copied"),
     [
-        (18.5, ["Mon", "Sun"]),
+        (17.5, ["Mon", "Sun"]),
         (16.5, ["Mon"]),
         (15.5, ["Mon", "Sun", "Sat"]),  # the first copy may cross a threshold
-        (12.5, ["Mon"]),
+        (11.5, ["Mon"]),
         (5.5, ["Mon", "Sun", "Sat"]),
     ],
 )
@@ -202,14 +213,25 @@ def test_a_file_that_does_not_fit_takes_no_room_from_the_next(cluster, monkeypat
     assert "Sun.db" in promised and "Mon.db" in exposed
 
 
-@pytest.mark.parametrize("kubelet", ["none", "another disk"])
-def test_the_eviction_thresholds_apply_only_to_a_kubelets_disk(cluster, monkeypatch, kubelet):
+@pytest.mark.parametrize(
+    ("percent", "holds", "has_kubernetes", "is_copied"),
+    [
+        (16.5, "/var/lib/containerd", True, False),
+        (16.5, "/var/lib/containerd", False, True),
+        (16.5, "/var/lib/kubelet", True, True),
+        (11.5, "/var/lib/kubelet", True, False),
+        (11.5, "/backups", True, True),
+    ],
+)
+def test_a_threshold_applies_only_where_a_kubelet_has_it(
+    cluster, monkeypatch, percent, holds, has_kubernetes, is_copied
+):
     _, *restored = take(cluster)
     for day in ("Sun", "Mon"):
         take(cluster, f"{day}.db", value=bytes(1 << 20))
-    limit_disk(cluster, monkeypatch, int(16.5 * 1024), size=100 * 1024, kubelet=kubelet)
-    assert "hard link" not in cluster.restore(*restored)
-    assert len(cluster.kept_files()) == 2
+    limit_disk(cluster, monkeypatch, int(percent * 1024), size=100 * 1024, holds=holds, has_kubernetes=has_kubernetes)
+    cluster.restore(*restored)
+    assert (cluster.path_of("etcd1", "Sun.db").stat().st_nlink == 1) is is_copied
 
 
 def break_links(cluster, monkeypatch):
@@ -231,7 +253,7 @@ def test_a_name_that_may_be_overwritten_is_copied_before_one_whose_link_has_fail
     _, *restored = take(cluster)
     take(cluster, "nightly.db", value=bytes(1 << 20))
     take(cluster, value=bytes(1 << 20))
-    limit_disk(cluster, monkeypatch, int(17.5 * 1024), size=100 * 1024)
+    limit_disk(cluster, monkeypatch, int(16.5 * 1024), size=100 * 1024)
     break_links(cluster, monkeypatch)
     cluster.restore(*restored)
     assert kept_path(cluster).name.endswith("nightly.db")
