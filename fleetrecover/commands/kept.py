@@ -13,7 +13,7 @@ from fleetrecover.commands.space import check_free_kib, kib_with_margin, read_fr
 from fleetrecover.model import Command, Result
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
-_IMAGES = "/var/lib/docker /var/lib/containerd /var/lib/containers"
+_IMAGES = "/var/lib/docker/containers /var/lib/containerd/io.containerd.content.v1.content /var/lib/containers/storage"
 _EVICTION_THRESHOLDS = {10: f"/var/lib/kubelet {_IMAGES}", 15: _IMAGES}
 """A kubelet's defaults: the percent that has to be free on the disks of these directories, or it evicts pods."""
 # Two disks can have one size, but hardly the same free space too.
@@ -24,7 +24,8 @@ _SHARES_DISK = define_shell_function(
 # Subvolumes of btrfs have one size, and datasets of ZFS have one free space. A directory that cannot be read may be anywhere.
 _IS_OTHER_DISK = define_shell_function(
     "is_other_disk",
-    """stat -f -c '%b %a' "$1" "$2" | awk 'NR == 1 { b = $1; a = $2 } END { exit !(NR == 2 && $1 != b && $2 != a) }'""",
+    """stat -f -c '%b %a' "$1" "$2" 2>/dev/null |
+  awk 'NR == 1 { b = $1; a = $2 } END { exit !(NR == 2 && $1 != b && $2 != a) }'""",
 )
 # A directory that does not exist yet will be created on the file system of its nearest parent.
 _NEAREST = define_shell_function("nearest", 'near=$1\nwhile [ ! -d "$near" ]; do near=$(dirname "$near"); done')

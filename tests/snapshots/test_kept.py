@@ -216,8 +216,9 @@ def test_a_file_that_does_not_fit_takes_no_room_from_the_next(cluster, monkeypat
 @pytest.mark.parametrize(
     ("percent", "holds", "has_kubernetes", "is_copied"),
     [
-        (16.5, "/var/lib/containerd", True, False),
-        (16.5, "/var/lib/containerd", False, True),
+        (16.5, "/var/lib/containerd/*", True, False),
+        (16.5, "/var/lib/docker", True, True),  # an empty directory that a move has left
+        (16.5, "/var/lib/containerd/*", False, True),
         (16.5, "/var/lib/kubelet", True, True),
         (11.5, "/var/lib/kubelet", True, False),
         (11.5, "/backups", True, True),
