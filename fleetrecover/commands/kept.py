@@ -14,14 +14,16 @@ from fleetrecover.model import Command, Result
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
 _IMAGES = "/var/lib/docker/containers /var/lib/containerd/io.containerd.content.v1.content /var/lib/containers/storage"
-_EVICTION_THRESHOLDS = {10: f"/var/lib/kubelet {_IMAGES}", 15: _IMAGES}
+EVICTION_THRESHOLDS = {10: f"/var/lib/kubelet {_IMAGES}", 15: _IMAGES}
 """A kubelet's defaults: the percent that has to be free on the disks of these directories, or it evicts pods."""
-# Two disks can have one size, but hardly the same free space too.
+# Device numbers cannot identify a disk, because btrfs has one for each subvolume.
+# This is true if the first directory has the same size and the same free space as any of the others.
 _SHARES_DISK = define_shell_function(
     "shares_disk",
     """stat -f -c '%b %f' "$@" 2>/dev/null | awk 'NR == 1 { own = $0 } NR > 1 && $0 == own { found = 1 } END { exit !found }'""",
 )
-# Subvolumes of btrfs have one size, and datasets of ZFS have one free space. A directory that cannot be read may be anywhere.
+# This is true only if both directories can be read, and differ in both size and free space. ZFS datasets of one pool
+# differ in size, but share their free space.
 _IS_OTHER_DISK = define_shell_function(
     "is_other_disk",
     """stat -f -c '%b %a' "$1" "$2" 2>/dev/null |
@@ -110,8 +112,9 @@ def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[str]:
     thresholds = [
         f'if [ -d /etc/kubernetes ] && [ "${{free:-0}}" -ge $((disk * {percent} / 100)) ] && shares_disk {kept} {watched}; '
         f"then percent={percent}; fi"
-        for percent, watched in _EVICTION_THRESHOLDS.items()
+        for percent, watched in EVICTION_THRESHOLDS.items()
     ]
+    margin = kib_with_margin(0)  # the caller adds it, and it must not raise a threshold
     return [
         _IS_OTHER_DISK,
         f"reserve={reserve.elsewhere // 1024}",
@@ -119,7 +122,7 @@ def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[str]:
         f"disk=$(($(stat -f -c '%b * %S' {kept}) / 1024))",
         f"percent={reserve.percent}",
         *([_SHARES_DISK, f"free=$({read_free_kib(kept)})", *thresholds] if reserve.spares_pods else ()),
-        f"share=$((disk * percent / 100 - {kib_with_margin(0)}))",
+        f"share=$((disk * percent / 100 - {margin}))",
         '[ "$reserve" -ge "$share" ] || reserve=$share',
     ]
 

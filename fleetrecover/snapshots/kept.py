@@ -14,7 +14,14 @@ from datetime import UTC, datetime, timedelta
 from fleetrecover import bounds
 from fleetrecover.checks.snapshots import RANCHER_SERIES, RKE_SERIES
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.kept import Reserve, copy_snapshot, kept_directory, link_snapshot, read_snapshot_marks
+from fleetrecover.commands.kept import (
+    EVICTION_THRESHOLDS,
+    Reserve,
+    copy_snapshot,
+    kept_directory,
+    link_snapshot,
+    read_snapshot_marks,
+)
 from fleetrecover.commands.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import format_ssh_line
@@ -37,8 +44,6 @@ _RKE_RETENTION = timedelta(hours=72)
 """The default of RKE's rolling snapshots."""
 _UNDATED_BEHIND = 3
 """A file without a time in its name may be a new copy of an old snapshot, so it takes this many to end the search."""
-_FREE_PERCENT = 15
-"""The share of a disk that copies in place of failed links leave free, so that no kubelet evicts pods."""
 _KEPT, _LINKED = "kept", "linked"
 _STAMPED_NAME = re.compile(rf"({_KEPT}|{_LINKED})-\d{{8}}T\d{{6}}Z-(?P<original>.+)")
 
@@ -183,7 +188,7 @@ def _keep_files(survey: Survey, transport: Transport, host: Host, files: Iterabl
             highest_copied = max(highest_copied, revision)
             outcomes.append(_Outcome(file, path_of(file)))
     for file in unlinked:
-        problem = try_copy(file, percent=_FREE_PERCENT)
+        problem = try_copy(file, percent=max(EVICTION_THRESHOLDS))
         outcomes.append(_Outcome(file, "" if problem else path_of(file), problem))
     return outcomes
 

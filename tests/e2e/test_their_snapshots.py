@@ -43,14 +43,9 @@ def test_a_recovery_keeps_and_names_the_snapshot_that_is_ahead_of_its_survivor(f
     assert lab.host("etcd2").path(f"/opt/rke/fleetrecover/kept/{ahead}").is_file()
 
 
-def leave_room_for_one_copy(lab):
-    """Fill the volume of 64 MiB, so that a copy of Mon.zip leaves 10% free, and one of Sun.zip then does not."""
-    sizes = f"stat -c %s {DIRECTORY}/Mon.zip {DIRECTORY}/Sun.zip; df --output=avail -B1 /opt/rke | tail -n 1"
-    monday, sunday, free = map(int, lab.shell("etcd1", sizes).split())
-    lab.shell("etcd1", f"fallocate -l {free - (64 << 20) // 10 - monday - sunday // 2} /opt/rke/other")
-
-
-def test_on_a_kubelets_disk_copies_stop_at_an_eviction_threshold_and_outlive_an_overwrite(fleet: Fleet) -> None:
+@pytest.fixture
+def tight_volume(fleet: Fleet):
+    """Three snapshots on a volume of 64 MiB. A copy of Mon.zip leaves 10% free, and one of Sun.zip then does not."""
     lab, tool = fleet(1)
     lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
     try:
@@ -58,34 +53,32 @@ def test_on_a_kubelets_disk_copies_stop_at_an_eviction_threshold_and_outlive_an_
         for day in ("Sat", "Sun", "Mon"):
             lab.client().put(f"/{day}", "1")
             saved(tool, day)
-        everything = content(lab, "etcd1")
-        lab.shell("etcd1", "mkdir -p /opt/rke/kubelet && ln -sT /opt/rke/kubelet /var/lib/kubelet")
-        leave_room_for_one_copy(lab)
-        destroy(lab)
-        promised, _, exposed = restored(tool, lab, "Sat")["next"].partition("until you delete it")
-        assert "Mon.zip" in promised and "Sun.zip" in exposed
-        lab.shell("etcd1", f": > {DIRECTORY}/Mon.zip; rm {DIRECTORY}/Sun.zip")
-        copy, link = lab.shell("etcd1", "ls /opt/rke/fleetrecover/kept").split()
-        assert link.endswith("Sun.zip")
-        restored(tool, lab, copy, "--replace-living")
-        assert content(lab, "etcd1") == everything
+        sizes = f"stat -c %s {DIRECTORY}/Mon.zip {DIRECTORY}/Sun.zip; df --output=avail -B1 /opt/rke | tail -n 1"
+        monday, sunday, free = map(int, lab.shell("etcd1", sizes).split())
+        lab.shell("etcd1", f"fallocate -l {free - (64 << 20) // 10 - monday - sunday // 2} /opt/rke/other")
+        yield lab, tool
     finally:
         lab.shell("etcd1", "rm -f /var/lib/kubelet; umount /opt/rke")
 
 
-def test_all_snapshots_are_copied_on_a_volume_that_no_kubelet_uses(fleet: Fleet) -> None:
-    lab, tool = fleet(1)
-    lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
-    try:
-        lab.client().put("/ballast", random.Random(1).randbytes(600_000).hex())
-        for day in ("Sat", "Sun", "Mon"):
-            lab.client().put(f"/{day}", "1")
-            saved(tool, day)
-        sunday = lab.shell("etcd1", f"sha256sum < {DIRECTORY}/Sun.zip")
-        leave_room_for_one_copy(lab)
-        destroy(lab)
-        assert "hard link" not in restored(tool, lab, "Sat")["next"]
-        lab.shell("etcd1", f": > {DIRECTORY}/Sun.zip")
-        assert lab.shell("etcd1", "cat /opt/rke/fleetrecover/kept/kept-*-Sun.zip | sha256sum") == sunday
-    finally:
-        lab.shell("etcd1", "umount /opt/rke")
+def test_on_a_kubelets_disk_copies_stop_at_an_eviction_threshold_and_outlive_an_overwrite(tight_volume) -> None:
+    lab, tool = tight_volume
+    everything = content(lab, "etcd1")
+    lab.shell("etcd1", "mkdir -p /opt/rke/kubelet && ln -sT /opt/rke/kubelet /var/lib/kubelet")
+    destroy(lab)
+    promised, _, exposed = restored(tool, lab, "Sat")["next"].partition("until you delete it")
+    assert "Mon.zip" in promised and "Sun.zip" in exposed
+    lab.shell("etcd1", f": > {DIRECTORY}/Mon.zip; rm {DIRECTORY}/Sun.zip")
+    copy, link = lab.shell("etcd1", "ls /opt/rke/fleetrecover/kept").split()
+    assert link.endswith("Sun.zip")
+    restored(tool, lab, copy, "--replace-living")
+    assert content(lab, "etcd1") == everything
+
+
+def test_all_snapshots_are_copied_on_a_volume_that_no_kubelet_uses(tight_volume) -> None:
+    lab, tool = tight_volume
+    sunday = lab.shell("etcd1", f"sha256sum < {DIRECTORY}/Sun.zip")
+    destroy(lab)
+    assert "hard link" not in restored(tool, lab, "Sat")["next"]
+    lab.shell("etcd1", f": > {DIRECTORY}/Sun.zip")
+    assert lab.shell("etcd1", "cat /opt/rke/fleetrecover/kept/kept-*-Sun.zip | sha256sum") == sunday
