@@ -140,7 +140,7 @@ class Fleet:
 class Command:
     """One remote command: a POSIX sh script and the limits on its result.
 
-    - `script` is complete and already quoted (build it with `fleetrecover.commands.shell`). It is sent to `sh` on
+    - `script` is complete and already quoted (build it with `fleetrecover.shell.syntax`). It is sent to `sh` on
       standard input, so its contents do not appear in the node's process list.
     - `shown` is the script with secrets masked, for plans, logs and the journal.
     - `timeout` is in seconds. It is also enforced on the node, so that no process outlives it.

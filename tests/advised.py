@@ -76,8 +76,8 @@ def _functions(owner):
 
 
 BUILT_ELSEWHERE = {
-    "mv $aside $manifest": "commands/scripts/controller-manager.sh",
-    "$(supervisor) start $FR_NAME": "commands/scripts/controller-manager.sh",
+    "mv $aside $manifest": "shell/scripts/controller-manager.sh",
+    "$(supervisor) start $FR_NAME": "shell/scripts/controller-manager.sh",
     "format_retain_volumes_command": "history/terminating.py",
     "printf '%s": "remote/host_keys.py",
 }

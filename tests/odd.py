@@ -10,7 +10,10 @@ import typing
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from typing import Any
 
-from fleetrecover.commands import (
+from fleetrecover.etcd.pages import MetaPage
+from fleetrecover.model import Result
+from fleetrecover.runtime.containers import Containers
+from fleetrecover.shell import (
     activity,
     bump,
     causes,
@@ -42,12 +45,9 @@ from fleetrecover.commands import (
     supervisors,
     symptoms,
 )
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.schedule import SchedulePaths
-from fleetrecover.etcd.pages import MetaPage
-from fleetrecover.model import Result
-from fleetrecover.runtime.containers import Containers
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.schedule import SchedulePaths
 
 SEED = int(os.environ.get("FLEETRECOVER_SEED", "0"))
 
@@ -165,7 +165,7 @@ def _made(function: Callable[..., Any]) -> Probe[Any]:
 
 
 def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
-    """Every Probe that a function or method of `commands/` gives, with arguments of our own."""
+    """Every Probe that a function or method of `shell/` gives, with arguments of our own."""
     ctl = etcdctl.Etcdctl(Containers(), "etcd", "http://127.0.0.1:2379")
     for module in (
         probes,

@@ -26,7 +26,7 @@ IS_PACKAGED = sys.base_prefix == "/usr"
 BARE = ("dpkg", "dash", "libc-bin", "coreutils", "diffutils", *([PYTHON] if IS_PACKAGED else []))
 """What a Debian with nothing on it has, as far as dpkg and we need it."""
 INVENTORY = 'cluster = "p"\n[[hosts]]\nname = "a"\naddress = "127.0.0.1"\nport = 1\n'
-SCRIPTS = {each.name for each in ROOT.glob("fleetrecover/commands/scripts/*")}
+SCRIPTS = {each.name for each in ROOT.glob("fleetrecover/shell/scripts/*")}
 
 pytestmark = pytest.mark.slow
 
@@ -106,7 +106,7 @@ def test_the_debian_package_installs_and_runs_offline_in_a_clean_root(clean_root
         "copyright",
     ):
         assert f"/{path}\n" in listed
-    assert all(f"/commands/scripts/{name}\n" in listed for name in SCRIPTS)
+    assert all(f"/shell/scripts/{name}\n" in listed for name in SCRIPTS)
     assert inside("dpkg", "-r", "fleetrecover").returncode == 0
     assert not list(clean_root.glob("usr/**/*fleetrecover*")), "it goes without a trace"
 
@@ -139,7 +139,7 @@ def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
         return done.stdout
 
     [example] = venv.glob("lib/*/site-packages/fleetrecover/hosts.example.toml")
-    assert {each.name for each in example.parent.glob("commands/scripts/*")} == SCRIPTS
+    assert {each.name for each in example.parent.glob("shell/scripts/*")} == SCRIPTS
     assert "etcd1" in run("fleetrecover", "--inventory", example, "hosts")
     assert "--survivor" in run("fleetrecover", "recover", "--help")
     assert run("fleetrecover", "--lang", "zh", "--help").startswith("用法：")

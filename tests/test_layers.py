@@ -33,7 +33,7 @@ LAYERS = (
         "cluster",
         "steps",
         "runtime",
-        "commands",
+        "shell",
     ),
     *(
         "facts",
@@ -202,7 +202,7 @@ IMPURE_METHODS = {"now", "utcnow", "today", *set(dir(Path)) - set(dir(PurePath))
 """The methods of `datetime` and `Path` that read the clock or the disk, but for three that other classes also have."""
 
 EXCUSED = {
-    "fleetrecover.commands.shell": {"pkgutil.get_data"},  # reads our own scripts
+    "fleetrecover.shell.syntax": {"pkgutil.get_data"},  # reads our own scripts
     "fleetrecover.util.parsing": {"logging.getLogger"},  # records the traceback of an answer that cannot be parsed
 }
 READS_FILES = {"fleetrecover.etcd.local", "fleetrecover.etcd.describe"}
@@ -304,7 +304,7 @@ def commands_spelled(tree):
 def test_only_commands_and_the_lab_build_a_remote_command():
     builders = {
         module
-        for module in set(MODULES) - set(modules_of("commands", "lab"))
+        for module in set(MODULES) - set(modules_of("shell", "lab"))
         for call in nodes_of(module, ast.Call)
         if getattr(call.func, "id", getattr(call.func, "attr", "")) in ("Command", "Action")
     }
@@ -383,7 +383,7 @@ def test_no_exception_is_swallowed():
 
 # --- the runtime interface ---
 
-RUNTIME_LAYERS = ("docker", "systemd", "runtime", "commands")
+RUNTIME_LAYERS = ("docker", "systemd", "runtime", "shell")
 INTERFACE = {f"fleetrecover.runtime.{name}" for name in ("manual", "identity", "one_cluster")}
 """The modules that work through the interface, or for every runtime."""
 
@@ -391,7 +391,7 @@ INTERFACE = {f"fleetrecover.runtime.{name}" for name in ("manual", "identity", "
 def test_layers_above_the_runtime_interface_import_no_implementation():
     hidden = (
         *("fleetrecover.docker", "fleetrecover.systemd", "fleetrecover.runtime."),
-        *(f"fleetrecover.commands.{name}" for name in ("containers", "supervisors", "pods", "services", "programs")),
+        *(f"fleetrecover.shell.{name}" for name in ("containers", "supervisors", "pods", "services", "programs")),
     )
     for module in set(MODULES) - set(modules_of(*RUNTIME_LAYERS, "facts", "lab")):
         names = imports_of(module) - INTERFACE

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands import seed, snapshots
-from fleetrecover.commands.paths import RunPaths
+from fleetrecover.shell import seed, snapshots
+from fleetrecover.shell.paths import RunPaths
 from tests.limits import page, rows
 
 ROOT = Path(__file__).parents[1]

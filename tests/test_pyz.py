@@ -39,6 +39,6 @@ def test_the_zipapp_runs_in_a_clean_home(tmp_path: Path) -> None:
     assert run(archive, home, "--lang", "zh", "--help").stdout.startswith("用法：fleetrecover")
     with zipfile.ZipFile(archive) as packed:
         names = packed.namelist()
-    scripts = {each.name for each in ROOT.glob("fleetrecover/commands/scripts/*")}
-    assert {each.name for each in unpacked.glob("**/fleetrecover/commands/scripts/*")} == scripts
+    scripts = {each.name for each in ROOT.glob("fleetrecover/shell/scripts/*")}
+    assert {each.name for each in unpacked.glob("**/fleetrecover/shell/scripts/*")} == scripts
     assert not [name for name in names if "/tests/e2e" in name or name.endswith(".pyc") or "/pytest/" in name]

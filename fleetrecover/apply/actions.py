@@ -8,13 +8,13 @@ from typing import Any
 
 from fleetrecover import bounds, steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.commands import actions, probes
-from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.diagnosis.advice import pull_image_advice
 from fleetrecover.errors import CommandFailed, InputError
 from fleetrecover.inventory.rke_state import extract_etcd_certificates
 from fleetrecover.language import _, format_text, pluralize
 from fleetrecover.next_steps import then_again
+from fleetrecover.shell import actions, probes
+from fleetrecover.shell.base import LOST_HOLD
 from fleetrecover.survey import rke_state
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.parsing import load_json

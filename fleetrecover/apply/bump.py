@@ -23,9 +23,6 @@ from fleetrecover.apply.isolation import await_isolated_survivor, build_isolated
 from fleetrecover.apply.seed_source import Bumped, SeedPayload, local_copy_actions
 from fleetrecover.apply.waiting import poll_with_progress
 from fleetrecover.cluster.versions import can_hash_at_compact_revision, etcd_version_of
-from fleetrecover.commands import bump as commands, probes, space
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.seed import remove_temporary_copy
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bump import plan_revision_bump
@@ -34,6 +31,9 @@ from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.pages import ReadPages, run_read_plan
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
+from fleetrecover.shell import bump as commands, probes, space
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.seed import remove_temporary_copy
 from fleetrecover.survey.reader import NodeReader, first_database_probe, make_remote_page_reader, read_remote_db
 from fleetrecover.util.text import parse_version_numbers
 

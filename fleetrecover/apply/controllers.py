@@ -12,14 +12,14 @@ from dataclasses import KW_ONLY, dataclass
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.runs import run_paths
-from fleetrecover.commands import kubernetes as commands
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.kubernetes import MANAGER, ControllerManager
 from fleetrecover.errors import RemoteError, StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.language import _, join_text
 from fleetrecover.model import Result
 from fleetrecover.remote import fan_out, probe_hosts
+from fleetrecover.shell import kubernetes as commands
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.kubernetes import MANAGER, ControllerManager
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
 

@@ -12,14 +12,14 @@ from fleetrecover.apply.events import Events
 from fleetrecover.apply.instances import describe_instance_and_log
 from fleetrecover.apply.waiting import build_start_failure_check, poll_with_progress, wait_healthy
 from fleetrecover.cluster.distributions import embedded_etcd_version, lacks_etcd_binaries
-from fleetrecover.commands import distributions
-from fleetrecover.commands.restore import RestoreTool
 from fleetrecover.diagnosis.rules.distributions import require_etcd_binaries
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
+from fleetrecover.shell import distributions
+from fleetrecover.shell.restore import RestoreTool
 from fleetrecover.util.text import format_version, parse_version_numbers
 
 _HOME = "/usr/local/bin"

@@ -27,19 +27,6 @@ from fleetrecover.apply.unreachable_hosts import LostHosts, require_hosts_still_
 from fleetrecover.cluster.instances import container_with_proper_name, own_container_in_fleet, own_instance_name
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.runs import find_open_run, run_by_id
-from fleetrecover.commands import actions, codes, evidence, probes, units
-from fleetrecover.commands.base import (
-    LOST_HOLD,
-    MAY_RUN_STILL,
-    TIMED_OUT,
-    WAITING,
-    Action,
-    Probe,
-    parse_blocking_action,
-)
-from fleetrecover.commands.data_users import parse_data_users
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import (
     CommandFailed,
     FleetRecoverError,
@@ -59,6 +46,19 @@ from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out, probe_hosts
 from fleetrecover.runtime import Runtime, runtime_of
+from fleetrecover.shell import actions, codes, evidence, probes, units
+from fleetrecover.shell.base import (
+    LOST_HOLD,
+    MAY_RUN_STILL,
+    TIMED_OUT,
+    WAITING,
+    Action,
+    Probe,
+    parse_blocking_action,
+)
+from fleetrecover.shell.data_users import parse_data_users
+from fleetrecover.shell.etcdctl import Etcdctl
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log

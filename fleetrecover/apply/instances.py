@@ -5,13 +5,13 @@ from collections.abc import Sequence
 
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver, mask_secrets_in_output
-from fleetrecover.commands.base import Action
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import FormatError, RemoteError, Unsupported, strip_host_prefix
 from fleetrecover.etcd.output import FATAL, STACK_LINES, LogRecord, extract_log_message, parse_last_records
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.runtime import InstanceState
+from fleetrecover.shell.base import Action
 
 LOG_TAIL_LINES = 20
 """The number of final log lines searched for the cause of a failure, not counting stack traces."""

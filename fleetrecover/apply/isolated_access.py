@@ -13,12 +13,12 @@ from datetime import UTC, datetime
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import launch_instance
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import write_file
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, with_flags
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.etcdctl import Etcdctl
+from fleetrecover.shell.syntax import write_file
 
 SECURE_LOOPBACK = "https://127.0.0.1:2379"
 _FILES = (".isolated.pem", ".isolated-key.pem")

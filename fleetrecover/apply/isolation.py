@@ -10,12 +10,12 @@ from fleetrecover.apply.instances import describe_instance_and_log
 from fleetrecover.apply.isolated_access import etcdctl_for_isolated
 from fleetrecover.apply.seed_source import BootResult
 from fleetrecover.apply.waiting import poll_with_progress
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.facts import Proof
 from fleetrecover.language import _, format_text
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.survey.reader import NodeReader
 
 

@@ -14,16 +14,16 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import format_ssh_command
 from fleetrecover.apply.waiting import answers_linearizable_read
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.commands import kubelet
-from fleetrecover.commands.base import WAITING
-from fleetrecover.commands.causes import read_launcher_state
-from fleetrecover.commands.codes import KUBELET_LOST
-from fleetrecover.commands.kubernetes import read_delayed_components, restart_delayed_containers
 from fleetrecover.diagnosis.kubernetes import KUBELET
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.language import _
 from fleetrecover.remote import WaitTimeout, probe_hosts, wait_until
 from fleetrecover.runtime import manual, runtime_name_of
+from fleetrecover.shell import kubelet
+from fleetrecover.shell.base import WAITING
+from fleetrecover.shell.causes import read_launcher_state
+from fleetrecover.shell.codes import KUBELET_LOST
+from fleetrecover.shell.kubernetes import read_delayed_components, restart_delayed_containers
 from fleetrecover.util.background import start_in_background
 
 Start = s.StartOriginal | s.PutContainerBack

@@ -21,10 +21,6 @@ from pathlib import Path
 from types import TracebackType
 
 from fleetrecover import limits
-from fleetrecover.commands import actions, probes
-from fleetrecover.commands.base import Action, parse_blocking_action
-from fleetrecover.commands.codes import REFUSALS
-from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths, runs_root_for_absent_disk
 from fleetrecover.errors import (
     FleetRecoverError,
     Held,
@@ -38,6 +34,10 @@ from fleetrecover.facts import Lease as HoldFacts, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, fan_out, probe_hosts
+from fleetrecover.shell import actions, probes
+from fleetrecover.shell.base import Action, parse_blocking_action
+from fleetrecover.shell.codes import REFUSALS
+from fleetrecover.shell.paths import DEFAULT_DATA, RunPaths, runs_root_for_absent_disk
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader, map_results_to_commands
 from fleetrecover.util.clock import utc_now_iso

@@ -12,9 +12,6 @@ from fleetrecover.apply.instances import describe_instance_and_log, launch_insta
 from fleetrecover.apply.peer_port import require_peer_port_reachable
 from fleetrecover.apply.waiting import build_start_failure_check, poll_with_progress, wait_healthy
 from fleetrecover.cluster.members import map_members_to_hosts, member_id_of
-from fleetrecover.commands import actions, probes, space
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.etcdctl import REFUSED, UNHEALTHY, Etcdctl
 from fleetrecover.diagnosis.advice import peer_url_update_advice
 from fleetrecover.diagnosis.quota import KeyUsage, quota_advice
 from fleetrecover.diagnosis.rules.reachability import disconnected_voter_advice
@@ -25,6 +22,9 @@ from fleetrecover.language import _
 from fleetrecover.next_steps import Advice
 from fleetrecover.remote import MEMBER_ADD_POLICY, PROMOTE_POLICY, Policy
 from fleetrecover.runtime import runtime_name_of
+from fleetrecover.shell import actions, probes, space
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.etcdctl import REFUSED, UNHEALTHY, Etcdctl
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.wal import read_remote_log

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.commands import peer_copy
-from fleetrecover.commands.seed import Range
 from fleetrecover.errors import CommandFailed
 from fleetrecover.language import _
+from fleetrecover.shell import peer_copy
+from fleetrecover.shell.seed import Range
 
 
 def copy_data_host_to_host(driver: Driver, step: s.SeedData, source: str, ranges: Sequence[Range]) -> bool:

@@ -7,11 +7,11 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import host_of_url, port_of_url
-from fleetrecover.commands.evidence import probe_tcp_ports
-from fleetrecover.commands.peer_port import listen_on_port
 from fleetrecover.errors import CommandFailed
 from fleetrecover.language import _
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell.evidence import probe_tcp_ports
+from fleetrecover.shell.peer_port import listen_on_port
 
 
 def require_peer_port_reachable(driver: Driver, step: s.AddMember) -> None:

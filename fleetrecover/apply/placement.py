@@ -8,12 +8,12 @@ from pathlib import Path
 from fleetrecover import bounds, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.peer_copy import copy_ranges_host_to_host
-from fleetrecover.commands import peer_copy, seed
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.codes import DIFFERS
-from fleetrecover.commands.snapshots import receive_snapshot
 from fleetrecover.errors import CommandFailed
 from fleetrecover.language import _
+from fleetrecover.shell import peer_copy, seed
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.codes import DIFFERS
+from fleetrecover.shell.snapshots import receive_snapshot
 from fleetrecover.steps.snapshots import RECEIVED, SnapshotPlacement
 from fleetrecover.util.signals import scratch_directory
 

@@ -25,13 +25,13 @@ from fleetrecover.apply.seed_source import (
     local_copy_actions,
     wal_prefetch_probes,
 )
-from fleetrecover.commands import actions, probes, seed as commands
-from fleetrecover.commands.base import Action, Probe
 from fleetrecover.errors import CommandFailed, FormatError
 from fleetrecover.etcd.log import HardState, Log, Position, compare_logs
 from fleetrecover.etcd.seed import Piece
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
+from fleetrecover.shell import actions, probes, seed as commands
+from fleetrecover.shell.base import Action, Probe
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 

@@ -9,10 +9,10 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.isolated_access import etcdctl_for_isolated, launch_isolated
 from fleetrecover.apply.isolation import await_isolated_survivor, await_revision_and_hash
 from fleetrecover.apply.membership import compact_and_defragment
-from fleetrecover.commands import actions, probes
 from fleetrecover.errors import CommandFailed
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
+from fleetrecover.shell import actions, probes
 from fleetrecover.survey.wal import read_remote_log
 
 

@@ -11,14 +11,14 @@ from fleetrecover.apply.instances import describe_instance_and_log, is_created_b
 from fleetrecover.apply.isolated_access import etcdctl_for_isolated, prepare_root_certificate
 from fleetrecover.apply.isolation import build_isolated_health_poll, query_revision_and_hash
 from fleetrecover.apply.placement import place_snapshot
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.restore import TRIAL_MOUNT, remove_run_subdirs, write_run_json_file
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.etcd.config import flag_to_env_variable
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
 from fleetrecover.remote import wait_until
 from fleetrecover.runtime import uses_systemd_unit
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.restore import TRIAL_MOUNT, remove_run_subdirs, write_run_json_file
 
 
 def send_snapshot(

@@ -8,9 +8,6 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, Protocol
 
 from fleetrecover import bounds, steps as s
-from fleetrecover.commands import probes, seed as commands
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.bump import KeyDigest
 from fleetrecover.errors import CommandFailed
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Log
@@ -18,6 +15,9 @@ from fleetrecover.etcd.seed import HEAD, Piece, Seed, count_expired_leases, plan
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Host, Transport
+from fleetrecover.shell import probes, seed as commands
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.bump import KeyDigest
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log, wal_probes_for_paths
 

@@ -22,16 +22,16 @@ from fleetrecover.apply.waiting import (
     wait_healthy,
 )
 from fleetrecover.cluster.members import quorum
-from fleetrecover.commands import activity, units
-from fleetrecover.commands.base import TIMED_OUT
-from fleetrecover.commands.evidence import probe_tcp_ports
-from fleetrecover.commands.kubernetes import ApiServer, query_api_server
-from fleetrecover.commands.restore import read_restore_progress
-from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.remote import WaitTimeout, wait_until
 from fleetrecover.runtime import runtime_name_of
+from fleetrecover.shell import activity, units
+from fleetrecover.shell.base import TIMED_OUT
+from fleetrecover.shell.evidence import probe_tcp_ports
+from fleetrecover.shell.kubernetes import ApiServer, query_api_server
+from fleetrecover.shell.restore import read_restore_progress
+from fleetrecover.shell.snapshots import glance_at_snapshot_dir
 from fleetrecover.steps.containers import RestartHung
 
 

@@ -12,8 +12,6 @@ from itertools import groupby
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.runs import run_paths
-from fleetrecover.commands import history as commands
-from fleetrecover.commands.base import Probe
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.history.removals import is_heartbeat_key
@@ -23,6 +21,8 @@ from fleetrecover.history.undelete.planner import UndeletePlan, format_key_name
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.objects import CLAIMS, CONFIG_MAPS, NODE_PORTS, SECRETS, SERVICES, VOLUMES
 from fleetrecover.language import _
+from fleetrecover.shell import history as commands
+from fleetrecover.shell.base import Probe
 from fleetrecover.survey.live import RunningMember
 
 _ATTEMPTS = 10

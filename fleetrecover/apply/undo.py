@@ -9,9 +9,9 @@ from fleetrecover.apply.instances import link_wal_dir, query_instance_state
 from fleetrecover.apply.kubelets import hand_to_kubelet, start_dependents
 from fleetrecover.apply.start import unblock_systemd_unit
 from fleetrecover.apply.waiting import poll_with_progress
-from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.language import _
+from fleetrecover.shell.restore import read_restore_progress
 
 
 def restore_original_container(driver: Driver, step: s.PutContainerBack) -> str | None:

@@ -5,12 +5,12 @@ from dataclasses import dataclass, field
 
 from fleetrecover import limits
 from fleetrecover.cluster.declared_dead import Contact, classify_ssh_contact, find_host_sighting, is_member_alive
-from fleetrecover.commands.evidence import read_local_addresses
 from fleetrecover.errors import RemoteError, ScriptTimedOut, Unreachable
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.model import Transport
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell.evidence import read_local_addresses
 from fleetrecover.survey.second_opinion import start_reprobing_silent
 
 

@@ -6,13 +6,13 @@ from typing import Any
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance_and_log, format_ssh_command, read_last_log_records
-from fleetrecover.commands import activity, election
-from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd.output import LogLevel, LogRecord, extract_log_message
 from fleetrecover.language import _, format_text
 from fleetrecover.remote import RECONNECT_POLICY, WaitTimeout, probe_hosts, wait_until
 from fleetrecover.runtime import InstanceState
+from fleetrecover.shell import activity, election
+from fleetrecover.shell.election import ElectionCandidate
 
 
 def answers_linearizable_read(driver: Driver, node: str, *, timeout: int = limits.STATUS) -> bool:

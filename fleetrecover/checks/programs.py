@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, diagnosis_findings
-from fleetrecover.commands.node_programs import Need
 from fleetrecover.diagnosis.finding import Finding, finding_codes_of_check
 from fleetrecover.diagnosis.rules.unknown import missing_host_program_findings
 from fleetrecover.language import _
+from fleetrecover.shell.node_programs import Need
 
 _CODES = finding_codes_of_check("programs")
 

@@ -4,13 +4,13 @@ import re
 from collections.abc import Iterator, Sequence
 
 from fleetrecover.checks.base import Check, HistoryReach, Observed, SnapshotSeen
-from fleetrecover.commands.snapshots import CLOCK_SKEW
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_codes_of_check
 from fleetrecover.facts import Survey
 from fleetrecover.language import N_, _, join_text
 from fleetrecover.runtime import runtime_of
 from fleetrecover.runtime.manual import start_instance_command
+from fleetrecover.shell.snapshots import CLOCK_SKEW
 from fleetrecover.steps import ROLLING
 from fleetrecover.util.timestamps import parse_iso_timestamp
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Collection, Mapping
 
-from fleetrecover.commands.etcdctl import is_denial
 from fleetrecover.facts import NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
+from fleetrecover.shell.etcdctl import is_denial
 
 
 def describe_missing_root_role(fleet: Fleet, admins: Collection[str], users: Mapping[str, str]) -> str:

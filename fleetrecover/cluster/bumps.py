@@ -6,8 +6,8 @@ A bump skips a range of revisions, so the difference of two revisions on either 
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
-from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.facts import NodeFacts, Proof, Survey
+from fleetrecover.shell.schedule import BUMP_STEP
 from fleetrecover.util.run_names import parse_run_start_time
 
 _EPOCH = datetime(2025, 1, 1, tzinfo=UTC)

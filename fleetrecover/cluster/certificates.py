@@ -14,9 +14,9 @@ from cryptography.x509.oid import NameOID, SignatureAlgorithmOID
 
 from fleetrecover.cluster.members import addresses_of
 from fleetrecover.cluster.x509 import load_certificates
-from fleetrecover.commands.evidence import CertificateBytes
 from fleetrecover.facts import Certificate, FileFault, NodeFacts
 from fleetrecover.language import _
+from fleetrecover.shell.evidence import CertificateBytes
 
 _FAULTS = {
     "missing": _("is missing"),

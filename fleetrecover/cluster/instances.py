@@ -17,12 +17,12 @@ from fleetrecover.cluster.members import (
     member_id_of,
     members_of_configuration,
 )
-from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Role, Survey, run_id_of_backup_name
 from fleetrecover.language import format_text
 from fleetrecover.model import Fleet, Host
 from fleetrecover.runtime.one_cluster import is_manually_renamed
+from fleetrecover.shell.evidence import CertificateFiles
 
 TRIAL = "trial-"
 """The prefix of the run ids of `diagnose --trial`. These runs clean up after themselves."""

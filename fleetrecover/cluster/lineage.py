@@ -17,11 +17,11 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import EMPTY_REVISION, By, Comparison, Order, Replica, compare_replicas
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move, is_reset_copy_installed
 from fleetrecover.cluster.runs import Run, list_runs, run_by_id
-from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.etcd.seed import CAMPAIGNS, MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Proof, Restored, RunDir, Survey
 from fleetrecover.language import _, format_text, ngettext
+from fleetrecover.shell.schedule import BUMP_STEP
 from fleetrecover.util.timestamps import parse_iso_timestamp
 
 

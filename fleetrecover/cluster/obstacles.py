@@ -9,11 +9,11 @@ from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of, lacks_etcd_binaries
 from fleetrecover.cluster.histories import GIVEN_UP
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.commands import node_programs
-from fleetrecover.commands.paths import runs_root_for_absent_disk
-from fleetrecover.commands.probes import BACKUP_SUFFIX
 from fleetrecover.facts import AbsentDisk, Certificate, Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.runtime import uses_systemd_unit
+from fleetrecover.shell import node_programs
+from fleetrecover.shell.paths import runs_root_for_absent_disk
+from fleetrecover.shell.probes import BACKUP_SUFFIX
 from fleetrecover.util.timestamps import parse_iso_timestamp
 
 ROOT = "(uid 0)"

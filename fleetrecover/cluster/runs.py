@@ -8,10 +8,10 @@ from typing import cast
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_fixed_survivor, has_run_changed_member
-from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.errors import Undetermined
 from fleetrecover.facts import RESET, RESTORE, Container, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.language import _, join_text
+from fleetrecover.shell.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.util.run_names import LAST, match_run_id
 
 NODES = _("on any node that can be reached")

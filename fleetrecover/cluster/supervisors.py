@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import own_instance_name
-from fleetrecover.commands.units import SETTINGS, is_safe_in_unit_file
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, KubernetesSettings
@@ -14,6 +13,7 @@ from fleetrecover.runtime import (
     recreates_container,
     runs_etcd_without_container,
 )
+from fleetrecover.shell.units import SETTINGS, is_safe_in_unit_file
 from fleetrecover.steps.dependents import ROLLING
 
 
@@ -23,7 +23,7 @@ def first_supervisor_of(node: NodeFacts, container: Container) -> Manager | None
 
 
 def describe_why_unit_unblockable(node: NodeFacts, starter: Supervisor) -> str:
-    """Return why a unit cannot be blocked from starting; empty if it can. See commands/units.py."""
+    """Return why a unit cannot be blocked from starting; empty if it can. See shell/units.py."""
     root = node.data.backup_root if node.data is not None else ""
     forced = [c.name for c in node.own_containers if c.forced and recreates_container(starter, c.original_name)]
     if not starter.service:

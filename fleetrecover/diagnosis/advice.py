@@ -17,8 +17,6 @@ from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.cluster.run_data import find_backup_to_read
 from fleetrecover.cluster.supervisors import units_recreating_container, units_running_etcd_directly
 from fleetrecover.cluster.symptoms import NOSPACE
-from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import (
     ANY_ADDRESS,
     RECOVER,
@@ -32,6 +30,8 @@ from fleetrecover.facts import TOO_SLOW, Container, DataDir, NodeFacts, Problem,
 from fleetrecover.language import _, format_text, join_text, ngettext
 from fleetrecover.model import WAIT_LONGER, Fleet, Host
 from fleetrecover.runtime import manual, manual_commands_of, runtime_name_of, runtime_of, uses_systemd_unit
+from fleetrecover.shell.paths import DEFAULT_DATA
+from fleetrecover.shell.syntax import quote
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 

@@ -8,7 +8,6 @@ from fleetrecover.cluster.distributions import needs_kubeadm_join
 from fleetrecover.cluster.histories import best_node_ahead_of_cluster
 from fleetrecover.cluster.instances import own_container, own_instance_name
 from fleetrecover.cluster.members import choose_peer_address, live_members
-from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, render_advice
@@ -16,6 +15,7 @@ from fleetrecover.facts import NodeFacts, PodSetup, Survey
 from fleetrecover.language import N_, _, format_text, join_text, ngettext
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
 from fleetrecover.runtime import manual, runtime_of
+from fleetrecover.shell.paths import DEFAULT_DATA
 
 # --- RKE and Rancher ---
 

@@ -4,7 +4,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 
 from fleetrecover.cluster.members import addresses_of, host_of_url, port_of_url
-from fleetrecover.commands.kubernetes import MANIFEST, ApiServer, Delayed
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.diagnosis.verification import CheckResult
@@ -12,6 +11,7 @@ from fleetrecover.facts import LiveMember, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.runtime import manual
+from fleetrecover.shell.kubernetes import MANIFEST, ApiServer, Delayed
 
 CHECK = "kubernetes"
 READY, LISTS, SERVERS = _("API server ready"), _("API server lists"), "--etcd-servers"

@@ -9,7 +9,6 @@ from fleetrecover.cluster.obstacles import peer_certificate
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import find_rebootstrapped_hosts
 from fleetrecover.cluster.symptoms import has_lost_address
-from fleetrecover.commands.causes import KUBEADM_FILES
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.installers import rke_restore_advice
 from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor, render_advice
@@ -17,6 +16,7 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.language.message import format_numbered_steps
 from fleetrecover.runtime import manual, runtime_name_of
+from fleetrecover.shell.causes import KUBEADM_FILES
 from fleetrecover.survivor.choice import NoChoice, choose_survivor
 from fleetrecover.survivor.evidence import build_survivor_candidates
 

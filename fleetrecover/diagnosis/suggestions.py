@@ -4,11 +4,11 @@ import re
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 
-from fleetrecover.commands.shell import join, quote
 from fleetrecover.language import format_text
 from fleetrecover.language.message import Message, iter_field_values
 from fleetrecover.model import Fleet, Host
 from fleetrecover.next_steps import Advice, NextStep
+from fleetrecover.shell.syntax import join, quote
 
 _SSH_DEFAULT_FILES = re.compile(r"/\.ssh/(?:id_(?:rsa|ecdsa|ed25519)|known_hosts)$")
 """Files that ssh reads without an option."""

@@ -25,7 +25,6 @@ from fleetrecover.cluster.removed_members import find_split_brain_sides, runs_or
 from fleetrecover.cluster.runs import find_open_run, is_left_by_idle_restore
 from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.cluster.symptoms import CORRUPT, raised_alarm_kinds
-from fleetrecover.commands.node_programs import filter_required_programs
 from fleetrecover.diagnosis.advice import alarm_advice, describe_missing_permission, format_ssh_line, format_ssh_lines
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.result import Diagnosis
@@ -35,6 +34,7 @@ from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Hashes, Proof, Role, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 from fleetrecover.runtime import find_container_managers, manual, runtime_name_of, runtime_of
+from fleetrecover.shell.node_programs import filter_required_programs
 
 
 @dataclass(frozen=True)

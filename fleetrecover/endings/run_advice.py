@@ -15,7 +15,6 @@ from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.symptoms import has_lost_address, raised_alarm_kinds
-from fleetrecover.commands.paths import RUN_DROP_IN
 from fleetrecover.diagnosis.advice import describe_rebuild_by_rke, is_rke, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.installers import (
@@ -54,6 +53,7 @@ from fleetrecover.next_steps import NO_ADVICE, Advice, NextStep, as_advice
 from fleetrecover.planning.failed_hosts import writable_members
 from fleetrecover.planning.left_out import return_hosts_advice
 from fleetrecover.runtime import manual, uses_systemd_unit
+from fleetrecover.shell.paths import RUN_DROP_IN
 from fleetrecover.util.run_names import short_run_id
 from fleetrecover.util.text import join_host_messages
 

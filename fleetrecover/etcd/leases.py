@@ -1,7 +1,7 @@
 """The keys of a database that have a lease. A recovered or restored etcd starts each lease again with its full TTL.
 
 Formats: the bucket `lease` has leasepb.Lease {1 id, 2 TTL}, and the bucket `key` mvccpb.KeyValue {1 key, 5 value, 6 lease}.
-`commands/scripts/leased-keys.pl` does the same on a host.
+`shell/scripts/leased-keys.pl` does the same on a host.
 """
 
 import re

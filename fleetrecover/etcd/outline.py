@@ -1,4 +1,4 @@
-"""A WAL segment without its clients' values, as `commands/scripts/wal-outline.pl` sends it after verifying the checksums.
+"""A WAL segment without its clients' values, as `shell/scripts/wal-outline.pl` sends it after verifying the checksums.
 
 An outline is a sequence of items: a letter, an offset in the segment, and a field. A field is a length and that many bytes.
 Numbers are little endian.

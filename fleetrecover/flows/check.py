@@ -14,7 +14,6 @@ from fleetrecover.checks.snapshots import OLDEST
 from fleetrecover.checks.table import CheckReport, run_all_checks
 from fleetrecover.checks.without import assess_host_takedown
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.schedule import read_when_runs_stopped
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.errors import FleetRecoverError, InputError, RemoteError
@@ -26,6 +25,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.schedule import read_when_runs_stopped
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import without_unreachable_hosts
 from fleetrecover.snapshots.catalogue import (

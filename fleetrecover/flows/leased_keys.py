@@ -12,10 +12,6 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.cluster.runs import find_open_run, run_by_id
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.history import list_leased_keys
-from fleetrecover.commands.probes import read_file_part
-from fleetrecover.commands.snapshots import read_file_size
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.leases import LeasedKeys, PatroniPrimary, add_leased_keys_from_wal, read_leased_keys
@@ -28,6 +24,10 @@ from fleetrecover.model import Transport
 from fleetrecover.planning.plan import Plan, RevisionAction
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.revision import is_provably_complete
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.history import list_leased_keys
+from fleetrecover.shell.probes import read_file_part
+from fleetrecover.shell.snapshots import read_file_size
 from fleetrecover.snapshots.transfer import download_from_node
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader

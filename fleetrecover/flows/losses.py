@@ -18,7 +18,6 @@ from fleetrecover import bounds
 from fleetrecover.cluster.histories import best_node_ahead_of_cluster, find_nodes_ahead_of_cluster
 from fleetrecover.cluster.lineage import is_original_data
 from fleetrecover.cluster.replica import Replica, have_diverged
-from fleetrecover.commands import probes, snapshots as commands
 from fleetrecover.errors import FleetRecoverError, FormatError, RemoteError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.log import Log
@@ -28,6 +27,7 @@ from fleetrecover.flows.lost_writes import read_lost_writes_on_hosts
 from fleetrecover.kubernetes.losses import Effect, Losses, summarize_losses
 from fleetrecover.language import _, join_text, ngettext, pluralize
 from fleetrecover.model import Transport
+from fleetrecover.shell import probes, snapshots as commands
 from fleetrecover.snapshots.transfer import download_from_node
 from fleetrecover.survey.contents import Difference, find_differing_keys
 from fleetrecover.survey.live import RunningMember

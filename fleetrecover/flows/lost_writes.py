@@ -13,9 +13,6 @@ from fleetrecover.apply.events import Events
 from fleetrecover.cluster.histories import find_recoveries_that_lost_writes
 from fleetrecover.cluster.lineage import ForkPoint, find_fork_that_lost_writes, list_fork_points, list_run_backups
 from fleetrecover.cluster.replica import have_diverged
-from fleetrecover.commands import probes
-from fleetrecover.commands.history import StoredKey, split_into_txn_batches
-from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.histories import CLUSTER_BEHIND_DISK
 from fleetrecover.errors import FleetRecoverError, Refused, RemoteError
@@ -40,6 +37,9 @@ from fleetrecover.history.undelete.lost_writes import (
 from fleetrecover.language import _, join_text
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Transport
+from fleetrecover.shell import probes
+from fleetrecover.shell.history import StoredKey, split_into_txn_batches
+from fleetrecover.shell.syntax import quote
 from fleetrecover.snapshots.reach import query_member_files
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.snapshots.wal_copy import WalCopier

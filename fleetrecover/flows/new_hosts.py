@@ -20,8 +20,6 @@ from fleetrecover.cluster.instances import (
 from fleetrecover.cluster.members import ClusterMember, host_of_url
 from fleetrecover.cluster.obstacles import exclude_supplied_paths
 from fleetrecover.cluster.replica import may_have_client_writes
-from fleetrecover.commands import probes
-from fleetrecover.commands.restore import read_operating_system
 from fleetrecover.diagnosis.advice import pull_image_advice
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
@@ -51,6 +49,8 @@ from fleetrecover.runtime import (
     with_image,
 )
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME
+from fleetrecover.shell import probes
+from fleetrecover.shell.restore import read_operating_system
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.cache import ReadCache

@@ -14,14 +14,14 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.cluster.certificates import ca_key_fingerprints
-from fleetrecover.commands import probes
-from fleetrecover.commands.snapshots import read_file_size
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
 from fleetrecover.runtime import runtime_name_of
 from fleetrecover.runtime.manual import RKE_STATE_FILE
+from fleetrecover.shell import probes
+from fleetrecover.shell.snapshots import read_file_size
 from fleetrecover.snapshots.advice import NEWEST, without_unreachable_hosts
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.attachments import read_attachments_on_node

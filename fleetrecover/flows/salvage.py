@@ -26,8 +26,6 @@ from fleetrecover.cluster.replica import DbFault, Replica, uninstalled_snapshot_
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.cluster.symptoms import has_failed_corruption_check
-from fleetrecover.commands import probes, salvage as commands, seed, snapshots
-from fleetrecover.commands.probes import read_file_part
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.contents import apply_content_comparisons, find_members_to_compare
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
@@ -57,6 +55,8 @@ from fleetrecover.planning.recovery.methods.estimates import BULK
 from fleetrecover.planning.recovery.methods.reseed_preflight import ReseedSpec, build_reseed_spec
 from fleetrecover.planning.recovery.methods.routes import find_peer_route
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell import probes, salvage as commands, seed, snapshots
+from fleetrecover.shell.probes import read_file_part
 from fleetrecover.snapshots.archive import NoDatabase
 from fleetrecover.snapshots.bucket import resolve_s3_url
 from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState

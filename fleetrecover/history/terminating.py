@@ -7,13 +7,13 @@ it back, and only after its cost.
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass
 
-from fleetrecover.commands.shell import join
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.history.removals import HOLDERS, list_unfinished_removals, terminating_since_revision
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.losses import REGISTRY
 from fleetrecover.kubernetes.objects import CLAIMS, NAMESPACES, PODS, VOLUMES, ObjectName, object_name_of
 from fleetrecover.language import _
+from fleetrecover.shell.syntax import join
 
 _BUILT_IN = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection", "foregroundDeletion", "orphan")
 """Finalizers that Kubernetes removes by itself."""

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import yaml
 
-from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import BINDS
 from fleetrecover.lab.packages import fetch_kubernetes_programs
 from fleetrecover.lab.system import LabError
 from fleetrecover.language import _
+from fleetrecover.shell.pod_scripts import MANIFESTS
 
 HOME = "/usr/local/lib/lab-kubelet"
 ALONE = "/var/lib/kubelet/alone"

@@ -15,8 +15,6 @@ from pathlib import Path
 
 import yaml
 
-from fleetrecover.commands import pods
-from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.lab import growth, image, kubeadm, kubelets, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import ALONE, GROUPS_SEEN
@@ -25,6 +23,8 @@ from fleetrecover.lab.packages import Progress, cache_directory, fetch_container
 from fleetrecover.lab.rke import SSL, parse_version_tuple
 from fleetrecover.lab.system import LabError, wait_until
 from fleetrecover.language import _
+from fleetrecover.shell import pods
+from fleetrecover.shell.pod_scripts import MANIFESTS
 
 PKI = "/etc/kubernetes/pki/etcd"
 MANIFEST = f"{MANIFESTS}/etcd.yaml"

@@ -8,13 +8,13 @@ from fleetrecover.cluster.obstacles import must_skip_idle_unwritable_host
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import ActiveRun
-from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import NodeFacts, RunDir, Survey, WorkDir
 from fleetrecover.language import _
 from fleetrecover.planning.plan import LeftOutReason, Method, RevisionChange
 from fleetrecover.planning.recovery.methods.estimates import Link
 from fleetrecover.runtime import Runtime, runtime_of
+from fleetrecover.shell.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.survivor.loss import LossWindow
 
 

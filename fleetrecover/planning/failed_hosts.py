@@ -13,7 +13,6 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import find_rebootstrapped_hosts
 from fleetrecover.cluster.run_data import is_reset_copy_installed, was_read_from_backup
 from fleetrecover.cluster.runs import run_paths
-from fleetrecover.commands.codes import STILL_RUNNING
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import CommandFailed, FleetRecoverError, RemoteError, Unreachable, strip_host_prefix
 from fleetrecover.etcd.output import FORGOTTEN
@@ -27,6 +26,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.repair import has_panicked_on_lost_entries, remove_dead_member_step
 from fleetrecover.planning.run_record import build_base_manifest
 from fleetrecover.planning.units import unit_planner_for
+from fleetrecover.shell.codes import STILL_RUNNING
 from fleetrecover.steps import (
     AddMember,
     AwaitQuorum,

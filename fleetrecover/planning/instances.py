@@ -16,8 +16,6 @@ from fleetrecover.cluster.instances import (
 )
 from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.commands.election import ElectionCandidate
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.advice import can_build_instance, format_ssh_lines, missing_instance_advice
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
@@ -27,6 +25,8 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import plan_leftover_removal
 from fleetrecover.runtime import manual, runtime_of, uses_systemd_unit
+from fleetrecover.shell.election import ElectionCandidate
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import (
     EnsureImage,
     Join,

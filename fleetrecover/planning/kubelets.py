@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.supervisors import clients_to_restart
-from fleetrecover.commands.kubernetes import API_SERVER
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.runtime import runtime_name_of
+from fleetrecover.shell.kubernetes import API_SERVER
 from fleetrecover.steps import AwaitQuorum, Fence, PutContainerBack, RemoveOurs, Stage, StartOriginal, Step
 
 

@@ -7,11 +7,11 @@ revision and sends neither events nor an error. So the revision is raised whenev
 from fleetrecover.cluster.bumps import MAX_LUA_REVISION, calculate_revision_bump, highest_served_revision
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import clients_to_restart
-from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.facts import NodeFacts, RunDir
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
+from fleetrecover.shell.schedule import BUMP_STEP
 from fleetrecover.steps import StartDependents, Step, StopDependents
 from fleetrecover.survivor.choice import Choice, ProofKind
 

@@ -2,13 +2,13 @@
 
 import posixpath
 
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts, RunDir
 from fleetrecover.language import _, format_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import isolated_container_names
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import (
     KeepElsewhere,
     ProbeReflink,

@@ -20,12 +20,12 @@ from fleetrecover.cluster.members import member_id_of
 from fleetrecover.cluster.obstacles import must_skip_idle_unwritable_host
 from fleetrecover.cluster.runs import run_paths_and_data_dir
 from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, units_starting_etcd
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.stop_order import build_fence_target
 from fleetrecover.runtime import recreates_container
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import FenceTarget
 
 TOUCHING = (

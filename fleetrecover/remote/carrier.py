@@ -10,7 +10,6 @@ from dataclasses import replace
 from typing import IO, Any
 
 from fleetrecover import bounds
-from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import FleetRecoverError, SudoFailed, Unreachable
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
@@ -23,6 +22,7 @@ from fleetrecover.remote.login_shell import LoginShells
 from fleetrecover.remote.reach import Reach, Report, proves_host_is_up, track_connection_attempt
 from fleetrecover.remote.silence import SilentHosts
 from fleetrecover.remote.sockets import QuickSocket, connect_tcp
+from fleetrecover.shell.login_shell import LoginShell
 from fleetrecover.util.parsing import wrap_internal_error
 
 WIRE_LOG = "fleetrecover.remote.wire"

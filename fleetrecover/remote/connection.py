@@ -21,8 +21,6 @@ import paramiko
 from fabric import Config, Connection
 
 from fleetrecover import limits
-from fleetrecover.commands.base import SIGNALLED, TIMED_OUT
-from fleetrecover.commands.login_shell import SUDO_WITH_PASSWORD, LoginShell
 from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, SudoFailed
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
@@ -40,6 +38,8 @@ from fleetrecover.remote.known_hosts import HostKey, Trust, fingerprint
 from fleetrecover.remote.login import Keys, Login
 from fleetrecover.remote.reach import Reach, Report, record_connection_stage, track_connection_attempt
 from fleetrecover.remote.sudo import start_ssh_shell, start_sudo_with_password
+from fleetrecover.shell.base import SIGNALLED, TIMED_OUT
+from fleetrecover.shell.login_shell import SUDO_WITH_PASSWORD, LoginShell
 
 _LOG = logging.getLogger(__name__)
 # Without a handler of its own, Paramiko's log would go to stderr through logging's last resort.

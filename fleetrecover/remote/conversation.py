@@ -11,7 +11,6 @@ from dataclasses import KW_ONLY, dataclass, replace
 from typing import IO, Protocol
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands.login_shell import PLAIN, LoginShell
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, RemoteError, SudoFailed, SudoHangs, TooMuch, Unreachable
 from fleetrecover.language import _, join_text
 from fleetrecover.model import ARRIVING, WAIT_LONGER, Command, Result
@@ -20,6 +19,7 @@ from fleetrecover.remote.credentials import is_boot_message
 from fleetrecover.remote.reach import Reach, record_connection_stage
 from fleetrecover.remote.script import OPENING, Cutter, Flood, Script, build_batch_script, round_up_timeout
 from fleetrecover.runtime import manual
+from fleetrecover.shell.login_shell import PLAIN, LoginShell
 
 _AT_ONCE = 4 * bounds.MIB
 _CHUNK = 256 * 1024

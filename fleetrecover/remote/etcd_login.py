@@ -12,11 +12,11 @@ from dataclasses import replace
 from typing import IO
 
 from fleetrecover import bounds
-from fleetrecover.commands.etcdctl import LOGIN, WRONG_PASSWORD, is_denial
-from fleetrecover.commands.shell import quote
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.model import Command, EtcdSettings, Host, Result, Transport
+from fleetrecover.shell.etcdctl import LOGIN, WRONG_PASSWORD, is_denial
+from fleetrecover.shell.syntax import quote
 from fleetrecover.util.files import read_text
 from fleetrecover.util.secrets import register_secrets
 

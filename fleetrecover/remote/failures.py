@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.errors import (
     CommandFailed,
     HostKeyProblem,
@@ -30,6 +29,7 @@ from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
 from fleetrecover.remote.credentials import Credentials, SecretKind, is_boot_message
 from fleetrecover.remote.known_hosts import Trust, format_known_hosts_name
 from fleetrecover.remote.sockets import LookupTimeout
+from fleetrecover.shell.base import TIMED_OUT
 from fleetrecover.util.text import escape_control_chars
 
 _UNREACHABLE = {

@@ -7,7 +7,10 @@ import logging
 import threading
 from collections.abc import Callable
 
-from fleetrecover.commands.login_shell import (
+from fleetrecover.errors import FormatError, LoginFailed, OddAnswer, OutcomeUnknown
+from fleetrecover.language import _
+from fleetrecover.model import Command, Fleet, Host, Result
+from fleetrecover.shell.login_shell import (
     PLAIN,
     SUDO,
     SUDO_WITH_PASSWORD,
@@ -19,9 +22,6 @@ from fleetrecover.commands.login_shell import (
     root_shell_via_engine,
     unprivileged_shell,
 )
-from fleetrecover.errors import FormatError, LoginFailed, OddAnswer, OutcomeUnknown
-from fleetrecover.language import _
-from fleetrecover.model import Command, Fleet, Host, Result
 
 _LOG = logging.getLogger(__name__)
 

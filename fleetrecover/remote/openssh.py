@@ -24,8 +24,6 @@ from pathlib import Path
 from typing import IO, Any
 
 from fleetrecover import limits
-from fleetrecover.commands.base import TIMED_OUT
-from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import HostKeyProblem, InputError, LoginFailed, RemoteError, Unreachable
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
@@ -48,6 +46,8 @@ from fleetrecover.remote.known_hosts import HostKey
 from fleetrecover.remote.reach import Reach, Report, record_connection_stage
 from fleetrecover.remote.sockets import ProxySocket
 from fleetrecover.remote.sudo import start_ssh_shell
+from fleetrecover.shell.base import TIMED_OUT
+from fleetrecover.shell.login_shell import LoginShell
 
 _LOG_SIZE = 1 << 16
 _AT_ONCE = 4

@@ -11,10 +11,10 @@ from typing import Any
 import tenacity
 
 from fleetrecover import limits
-from fleetrecover.commands.etcdctl import NOT_IN_SYNC, PASSING
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, RemoteError, SudoHangs, TooMuch, Unreachable
 from fleetrecover.language import _, format_text
 from fleetrecover.model import WAIT_LONGER
+from fleetrecover.shell.etcdctl import NOT_IN_SYNC, PASSING
 
 Sleep = Callable[[float], None]
 

@@ -36,11 +36,11 @@ from dataclasses import dataclass
 from io import BytesIO
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands.base import NO_PROGRAM, NOT_RUN, TIMED_OUT
-from fleetrecover.commands.node_programs import SUBSTITUTE, WORKS, Need, find_programs_in_script
-from fleetrecover.commands.shell import load_node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command
+from fleetrecover.shell.base import NO_PROGRAM, NOT_RUN, TIMED_OUT
+from fleetrecover.shell.node_programs import SUBSTITUTE, WORKS, Need, find_programs_in_script
+from fleetrecover.shell.syntax import load_node_script, quote
 
 SHARED = 5
 """Seconds that a running timer must have left for another command to share it. Most reads take under a second."""

@@ -15,7 +15,6 @@ from collections.abc import Callable
 from typing import Protocol
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands.login_shell import SUDO_PID, SUDO_PROMPT, SUDO_READY, SUDO_WITH_PASSWORD, LoginShell
 from fleetrecover.errors import Unreachable
 from fleetrecover.language import _, join_text
 from fleetrecover.model import WAIT_LONGER
@@ -24,6 +23,7 @@ from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, ProcessWi
 from fleetrecover.remote.config.settings import Target
 from fleetrecover.remote.conversation import Wire, sudo_failed_error
 from fleetrecover.remote.credentials import Credentials, Dialogue
+from fleetrecover.shell.login_shell import SUDO_PID, SUDO_PROMPT, SUDO_READY, SUDO_WITH_PASSWORD, LoginShell
 
 _LOG = logging.getLogger(__name__)
 _SHOWN = 1000

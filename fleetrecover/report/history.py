@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 from rich.cells import cell_len
 from rich.console import Console
 
-from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.history.deletions import Deletion, Scope
 from fleetrecover.history.object_lookup import ObjectVersion
@@ -32,6 +31,7 @@ from fleetrecover.report.ending import print_next_steps
 from fleetrecover.report.losses import lost_object_rows
 from fleetrecover.report.overview import LABEL, print_labelled
 from fleetrecover.report.tables import INDENT, print_wrapped, wrap_for_terminal
+from fleetrecover.shell.syntax import quote
 from fleetrecover.util.moments import format_time_with_zone
 
 if TYPE_CHECKING:

@@ -13,10 +13,10 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import IO, TYPE_CHECKING, Protocol
 
 from fleetrecover import limits
-from fleetrecover.commands import activity
 from fleetrecover.errors import FleetRecoverError, HostKeyProblem, LoginFailed, SudoFailed
 from fleetrecover.language import _, format_text
 from fleetrecover.model import ARRIVING, Command, Host, Result, Transport
+from fleetrecover.shell import activity
 
 if TYPE_CHECKING:
     from fleetrecover.steps import Stage

@@ -1,6 +1,5 @@
 """The runtimes that run etcd on a node: their interface (`base`), its implementations, and the detection of supervisors."""
 
-from fleetrecover.commands.supervisors import find_supervisors
 from fleetrecover.docker.passwords import find_script_passwords, mask_script_passwords
 from fleetrecover.docker.rke import RkeEtcd, build_rke_etcd_container
 from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
@@ -32,6 +31,7 @@ from fleetrecover.runtime.supervisors import (
     reenable_cron_lines_command,
     runs_etcd_without_container,
 )
+from fleetrecover.shell.supervisors import find_supervisors
 
 __all__ = [
     "ENGINE_UNITS",

@@ -9,14 +9,14 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Dependent, RestoredIdentity, RestoreTool
-from fleetrecover.commands.schedule import Schedule, SchedulePaths
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.model import Command
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.etcdctl import Etcdctl
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import Dependent, RestoredIdentity, RestoreTool
+from fleetrecover.shell.schedule import Schedule, SchedulePaths
 
 LOOPBACK = "http://127.0.0.1:2379"
 """The client URL of an isolated etcd, on the loopback of its own network namespace."""

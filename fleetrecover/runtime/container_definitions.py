@@ -4,9 +4,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any, cast
 
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.etcdctl import Etcdctl, Executor
-from fleetrecover.commands.shell import join
 from fleetrecover.docker import rewrite
 from fleetrecover.docker.argv import (
     build_docker_run_argv,
@@ -25,6 +22,9 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Definition, Role
 from fleetrecover.language import _
 from fleetrecover.runtime.base import MemberIdentity
 from fleetrecover.runtime.container_facts import container_etcdctl_tls_files
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.etcdctl import Etcdctl, Executor
+from fleetrecover.shell.syntax import join
 from fleetrecover.util.parsing import parse_or_raise_format_error
 
 

@@ -4,8 +4,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.commands import containers, probes, rancher
-from fleetrecover.commands.inspect import restart_policy_from_inspect
 from fleetrecover.docker.etcd_config import is_etcd_container
 from fleetrecover.docker.inspect import parse_inspect_leniently
 from fleetrecover.docker.spec import (
@@ -22,6 +20,8 @@ from fleetrecover.facts import Container
 from fleetrecover.language import _
 from fleetrecover.runtime import rancher_container
 from fleetrecover.runtime.base import Read
+from fleetrecover.shell import containers, probes, rancher
+from fleetrecover.shell.inspect import restart_policy_from_inspect
 from fleetrecover.util.parsing import parse_or_raise_format_error
 
 HELPER_NAMES = (

@@ -5,23 +5,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, Literal
 
-from fleetrecover.commands import containers, snapshots, trial, units
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.etcdctl import Etcdctl, format_etcdctl_variables
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import (
-    Dependent,
-    RestoredIdentity,
-    RestoreTool,
-    boot_restored_trial,
-    detect_restore_tool,
-    inspect_dependents,
-    restore_snapshot_into,
-    start_dependent_containers,
-    stop_dependent_containers,
-)
-from fleetrecover.commands.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
-from fleetrecover.commands.shell import join, quote
 from fleetrecover.docker.argv import (
     build_docker_run_argv,
     env_file_lines,
@@ -43,6 +26,23 @@ from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import find_rke_helpers, read_etcd_containers, writable_mounts
 from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
+from fleetrecover.shell import containers, snapshots, trial, units
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.etcdctl import Etcdctl, format_etcdctl_variables
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import (
+    Dependent,
+    RestoredIdentity,
+    RestoreTool,
+    boot_restored_trial,
+    detect_restore_tool,
+    inspect_dependents,
+    restore_snapshot_into,
+    start_dependent_containers,
+    stop_dependent_containers,
+)
+from fleetrecover.shell.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
+from fleetrecover.shell.syntax import join, quote
 from fleetrecover.util.parsing import parse_or_raise_format_error
 
 

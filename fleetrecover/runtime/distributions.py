@@ -9,11 +9,11 @@ import posixpath
 import re
 from collections.abc import Mapping, Sequence
 
-from fleetrecover.commands import distributions
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Server
 from fleetrecover.language import _
 from fleetrecover.runtime.base import Read
+from fleetrecover.shell import distributions
 
 _NAMES = {"d": "data-dir", "t": "token", "c": "config"}
 _WANTED = ("data-dir", "token", "token-file", "config", "https-listen-port", "disable-apiserver", "etcd-snapshot-dir")

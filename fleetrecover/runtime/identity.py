@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from urllib.parse import urlsplit
 
-from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import Container, run_id_of_backup_name
 from fleetrecover.runtime.rancher_container import is_rancher
+from fleetrecover.shell.paths import DEFAULT_DATA
 
 LOOPBACK = ("127.0.0.1", "::1", "localhost")
 ANY_ADDRESS = ("0.0.0.0", "::")

@@ -10,16 +10,16 @@ The functions return a line for a shell on the host, unless they say otherwise. 
 import posixpath
 from collections.abc import Iterable, Mapping, Sequence
 
-from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.pod_scripts import MANIFESTS
-from fleetrecover.commands.pods import manifest_file_name
-from fleetrecover.commands.shell import join, quote
-from fleetrecover.commands.supervisors import MARK
-from fleetrecover.commands.units import blocking_drop_in_path
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, DataDir
 from fleetrecover.runtime.base import ManualCommands
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR
+from fleetrecover.shell.paths import DEFAULT_DATA
+from fleetrecover.shell.pod_scripts import MANIFESTS
+from fleetrecover.shell.pods import manifest_file_name
+from fleetrecover.shell.supervisors import MARK
+from fleetrecover.shell.syntax import join, quote
+from fleetrecover.shell.units import blocking_drop_in_path
 
 _NEW_PKI = "/run/new-pki"
 RKE_SNAPSHOTS = "/opt/rke/etcd-snapshots"

@@ -4,7 +4,6 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import Container, Role
 from fleetrecover.runtime.identity import (
     Belongs,
@@ -16,6 +15,7 @@ from fleetrecover.runtime.identity import (
     routable_peer_urls,
 )
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR, is_rancher
+from fleetrecover.shell.paths import DEFAULT_DATA
 
 DEFAULT_NAME = "etcd"
 """The name of the container or unit if the inventory sets none."""

@@ -15,10 +15,10 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fleetrecover.commands.rancher import HOME, probe_default_member_data
 from fleetrecover.docker.spec import ContainerSpec, parse_mount_points
 from fleetrecover.facts import Container
 from fleetrecover.runtime.base import Read
+from fleetrecover.shell.rancher import HOME, probe_default_member_data
 
 STANDS_IN_FOR = "fleetrecover.stands-in-for"
 """The label of a plain etcd that the operator runs on Rancher's data for a recovery. It has the name of Rancher's container."""

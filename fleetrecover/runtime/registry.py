@@ -6,7 +6,6 @@ The inventory sets the runtime for the whole cluster or per host.
 from collections.abc import Callable
 from dataclasses import replace
 
-from fleetrecover.commands.pod_scripts import DOCKER
 from fleetrecover.docker.passwords import find_container_passwords
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.facts import Container, Definition, NodeFacts
@@ -17,6 +16,7 @@ from fleetrecover.runtime.container_facts import read_etcd_containers
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.static_pod import PodManualCommands, StaticPods
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.shell.pod_scripts import DOCKER
 from fleetrecover.systemd.rewrite import unit_to_container_spec
 from fleetrecover.systemd.unit import UnitSpec
 

@@ -1,4 +1,4 @@
-"""The runtime for etcd as a kubelet's static pod, as kubeadm sets it up. The scripts are in `commands/pods.py`.
+"""The runtime for etcd as a kubelet's static pod, as kubeadm sets it up. The scripts are in `shell/pods.py`.
 
 The node's own etcd is defined by its manifest. It starts automatically while the manifest is in the kubelet's
 directory, and not when the manifest is moved next to it. A run's temporary instances (an isolated copy or a joiner) use
@@ -11,23 +11,6 @@ from dataclasses import KW_ONLY, dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from fleetrecover.commands import pods
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.pod_scripts import CRIO, DOCKER, DOCKER_PREFIX, MANIFESTS
-from fleetrecover.commands.restore import (
-    TRIAL_MOUNT,
-    Dependent,
-    RestoredIdentity,
-    RestoreTool,
-    detect_restore_tool,
-    restore_snapshot_into,
-    trial_etcd_flags,
-)
-from fleetrecover.commands.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
-from fleetrecover.commands.shell import join, quote
-from fleetrecover.commands.trial import TRIAL_PREFIX
 from fleetrecover.docker.argv import build_docker_run_argv, env_passed_by_name, mask_spec_secrets
 from fleetrecover.docker.parts import Bind
 from fleetrecover.docker.spec import ContainerSpec, normalize_image_reference, require_container_spec
@@ -41,6 +24,23 @@ from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import with_facts_from_spec
 from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
+from fleetrecover.shell import pods
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.etcdctl import Etcdctl
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.pod_scripts import CRIO, DOCKER, DOCKER_PREFIX, MANIFESTS
+from fleetrecover.shell.restore import (
+    TRIAL_MOUNT,
+    Dependent,
+    RestoredIdentity,
+    RestoreTool,
+    detect_restore_tool,
+    restore_snapshot_into,
+    trial_etcd_flags,
+)
+from fleetrecover.shell.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
+from fleetrecover.shell.syntax import join, quote
+from fleetrecover.shell.trial import TRIAL_PREFIX
 
 _OURS = (Role.ISOLATED.value, Role.JOINING.value)
 _IN = f"{MANIFESTS}/"

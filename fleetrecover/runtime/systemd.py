@@ -6,22 +6,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
 
-from fleetrecover.commands import programs, services
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.etcdctl import Etcdctl, format_etcdctl_variables
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import (
-    ON_HOST,
-    Dependent,
-    RestoredIdentity,
-    RestoreTool,
-    detect_restore_tool,
-    restore_snapshot_into,
-    trial_etcd_flags,
-)
-from fleetrecover.commands.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
-from fleetrecover.commands.shell import join, quote
-from fleetrecover.commands.units import SETTINGS
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import EtcdConfig, local_client_url
 from fleetrecover.facts import Container, Definition, Role
@@ -32,6 +16,22 @@ from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
 from fleetrecover.runtime.systemd_definitions import ServiceDefinitions
+from fleetrecover.shell import programs, services
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.etcdctl import Etcdctl, format_etcdctl_variables
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import (
+    ON_HOST,
+    Dependent,
+    RestoredIdentity,
+    RestoreTool,
+    detect_restore_tool,
+    restore_snapshot_into,
+    trial_etcd_flags,
+)
+from fleetrecover.shell.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
+from fleetrecover.shell.syntax import join, quote
+from fleetrecover.shell.units import SETTINGS
 from fleetrecover.systemd.rewrite import require_unit_spec
 from fleetrecover.systemd.unit import UnitSpec
 from fleetrecover.util.parsing import parse_or_raise_format_error

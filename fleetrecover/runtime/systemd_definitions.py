@@ -6,8 +6,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.commands import services
-from fleetrecover.commands.shell import join
 from fleetrecover.docker.rewrite import (
     Identity,
     extract_member_identity,
@@ -20,6 +18,8 @@ from fleetrecover.facts import Definition, Role
 from fleetrecover.language import _
 from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import MemberIdentity
+from fleetrecover.shell import services
+from fleetrecover.shell.syntax import join
 from fleetrecover.systemd import rewrite
 from fleetrecover.systemd.rewrite import require_unit_spec, unit_to_container_spec
 from fleetrecover.util.codec import encode_json_value

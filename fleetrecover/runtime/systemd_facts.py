@@ -10,8 +10,6 @@ from datetime import UTC, datetime
 from pathlib import PurePosixPath
 from urllib.parse import urlsplit
 
-from fleetrecover.commands import distributions, probes, services
-from fleetrecover.commands.shell import quote
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig, etcdctl_tls_files, find_config_file_path, local_client_url
 from fleetrecover.etcd.config_file import MOST_BYTES, parse_config_file_flags
@@ -20,6 +18,8 @@ from fleetrecover.language import _, format_text
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.distributions import read_distribution_server
 from fleetrecover.runtime.identity import LOOPBACK
+from fleetrecover.shell import distributions, probes, services
+from fleetrecover.shell.syntax import quote
 from fleetrecover.systemd import settings
 from fleetrecover.systemd.unit import UnitSpec
 from fleetrecover.util.codec import decode_json_value, encode_json_value
@@ -272,7 +272,7 @@ def service_etcdctl_tls_files(spec: UnitSpec, config: EtcdConfig) -> tuple[str, 
 
 
 def build_instance_record_files(spec: UnitSpec) -> dict[str, str]:
-    """Return the files that record an instance to be started (see `commands/services.py`)."""
+    """Return the files that record an instance to be started (see `shell/services.py`)."""
     marked = {**spec.environment, services.MARK: "@ID@"}
     closed = "".join(f"{path}\n" for path in private_dirs_to_traverse(spec))
     return {

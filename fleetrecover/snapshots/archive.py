@@ -29,11 +29,11 @@ from functools import partial
 from typing import IO, Any
 
 from fleetrecover import bounds
-from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd.pages import MAGIC
 from fleetrecover.etcd.snapshot import has_checksum_trailer
 from fleetrecover.language import _
+from fleetrecover.shell.packed import PackedDatabase
 
 MAX_SIZE = 16 << 30
 """The largest accepted database. etcd recommends at most 8 GiB."""

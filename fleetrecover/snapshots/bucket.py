@@ -19,13 +19,13 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
+from fleetrecover.shell.schedule import sidecar_path
 from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.bucket_search import BucketSearch
 from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState

@@ -10,14 +10,14 @@ from functools import lru_cache
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.bumps import count_revisions_since
-from fleetrecover.commands.schedule import PREFIX
-from fleetrecover.commands.snapshots import CLOCK_SKEW, MAX_FILES
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import SNAPSHOT_INSTEAD
 from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member
 from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.shell.schedule import PREFIX
+from fleetrecover.shell.snapshots import CLOCK_SKEW, MAX_FILES
 from fleetrecover.snapshots.archive import ArchiveKind, strip_archive_suffix
 
 LOCAL = "(here)"

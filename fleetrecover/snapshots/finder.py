@@ -10,12 +10,12 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.apply.events import Events
-from fleetrecover.commands.snapshots import hash_snapshot_file
 from fleetrecover.errors import FormatError, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell.snapshots import hash_snapshot_file
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot_from_s3
 from fleetrecover.snapshots.catalogue import (

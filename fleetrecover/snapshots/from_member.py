@@ -11,9 +11,6 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.cluster.runs import run_paths
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.packed import PackedDatabase
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import format_stop_etcd_line
 from fleetrecover.endings.run_advice import reconnect_advice
 from fleetrecover.errors import FormatError, InputError, Refused, Undetermined
@@ -21,6 +18,9 @@ from fleetrecover.etcd.snapshot import TRAILER, has_checksum_trailer
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.packed import PackedDatabase
+from fleetrecover.shell.restore import RestoreState
 from fleetrecover.snapshots.transfer import (
     Obtained,
     Progress,

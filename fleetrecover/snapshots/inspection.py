@@ -6,12 +6,12 @@ cannot read to its end is downloaded, so a damaged archive gets the same refusal
 
 from dataclasses import replace
 
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.packed import PackedDatabase, peek_into_database, summarize_database
-from fleetrecover.commands.probes import read_byte_ranges
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.pages import ReadPages, read_meta
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.packed import PackedDatabase, peek_into_database, summarize_database
+from fleetrecover.shell.probes import read_byte_ranges
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.node_file import open_node_file
 from fleetrecover.snapshots.transfer import Content, Progress, build_content, download_from_node, extract_and_inspect_db

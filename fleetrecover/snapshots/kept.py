@@ -13,17 +13,6 @@ from datetime import UTC, datetime, timedelta
 
 from fleetrecover import bounds
 from fleetrecover.checks.snapshots import RANCHER_SERIES, RKE_SERIES
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.kept import (
-    EVICTION_THRESHOLDS,
-    Reserve,
-    copy_snapshot,
-    kept_directory,
-    link_snapshot,
-    read_snapshot_marks,
-)
-from fleetrecover.commands.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
-from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import NodeFacts, Survey
@@ -33,6 +22,17 @@ from fleetrecover.next_steps import Advice, as_advice
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.kept import (
+    EVICTION_THRESHOLDS,
+    Reserve,
+    copy_snapshot,
+    kept_directory,
+    link_snapshot,
+    read_snapshot_marks,
+)
+from fleetrecover.shell.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
+from fleetrecover.shell.syntax import join
 from fleetrecover.snapshots.catalogue import AgeOrder, SnapshotCopy, has_time_of_day
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time
 from fleetrecover.snapshots.schedule import run_action_or_raise

@@ -13,7 +13,6 @@ from fleetrecover.cluster.histories import History, best_history, best_node_ahea
 from fleetrecover.cluster.lineage import revision_bump_of_restore
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.commands import snapshots as commands
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, FormatError, InputError, RemoteError
 from fleetrecover.facts import NodeFacts, Survey
@@ -21,6 +20,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell import snapshots as commands
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore
 from fleetrecover.snapshots.catalogue import (

@@ -11,15 +11,6 @@ from fleetrecover.cluster.bumps import bump_proofs_in_effect
 from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.lineage import is_original_data, list_run_backups
 from fleetrecover.cluster.runs import run_by_id, run_paths
-from fleetrecover.commands.schedule import (
-    PREFIX,
-    LostRevisions,
-    SchedulePaths,
-    mark_snapshots,
-    narrow_marks,
-    record_installed_data,
-)
-from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
@@ -27,6 +18,15 @@ from fleetrecover.model import Host, Transport
 from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.remote import fan_out
+from fleetrecover.shell.schedule import (
+    PREFIX,
+    LostRevisions,
+    SchedulePaths,
+    mark_snapshots,
+    narrow_marks,
+    record_installed_data,
+)
+from fleetrecover.shell.snapshots import glance_at_snapshot_dir
 from fleetrecover.snapshots.catalogue import SnapshotRow
 from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.schedule import ScheduleRow, run_action_or_raise

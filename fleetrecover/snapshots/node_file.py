@@ -6,8 +6,8 @@ import os
 from typing import IO, cast
 
 from fleetrecover import bounds
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.probes import read_file_part
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.probes import read_file_part
 from fleetrecover.survey.reader import NodeReader
 
 _EDGE = 1024

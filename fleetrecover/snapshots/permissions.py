@@ -4,13 +4,13 @@ import secrets
 from collections.abc import Sequence
 
 from fleetrecover.cluster.obstacles import ROOT
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.kept import find_token, leave_token, remove_token
 from fleetrecover.diagnosis.advice import permission_advice, refuse_denied_logins
 from fleetrecover.errors import Refused, RemoteError
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out, probe_hosts
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.kept import find_token, leave_token, remove_token
 from fleetrecover.survey.reader import NodeReader
 
 

@@ -9,14 +9,14 @@ from itertools import combinations, pairwise
 
 from fleetrecover.checks.snapshots import OLDEST, RANCHER_SERIES, RKE_SERIES
 from fleetrecover.cluster.bumps import subtract_guessed_bumps
-from fleetrecover.commands.schedule import PREFIX, SchedulePaths, mark_named_snapshots
-from fleetrecover.commands.snapshots import CLOCK_SKEW
 from fleetrecover.endings.run_advice import failed_results_advice
 from fleetrecover.errors import Refused, RemoteError, StoppedPartWay
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out
+from fleetrecover.shell.schedule import PREFIX, SchedulePaths, mark_named_snapshots
+from fleetrecover.shell.snapshots import CLOCK_SKEW
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import (

@@ -5,13 +5,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from fleetrecover.checks.base import HistoryReach
-from fleetrecover.commands import probes
-from fleetrecover.commands.history import read_file_times
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd import wal
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.model import Transport
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell import probes
+from fleetrecover.shell.history import read_file_times
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow
 from fleetrecover.snapshots.listing import list_snapshots

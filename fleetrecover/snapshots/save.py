@@ -16,8 +16,6 @@ from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.checks.snapshots import V2_KEYS_UNSAVED
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.etcdctl import is_denial
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.errors import (
@@ -34,6 +32,8 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.etcdctl import is_denial
 from fleetrecover.snapshots import archive, definitions
 from fleetrecover.snapshots.bucket import BucketStore, build_upload_metadata
 from fleetrecover.snapshots.catalogue import SnapshotState

@@ -7,11 +7,20 @@ from dataclasses import KW_ONLY, dataclass, replace
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.instances import own_container_in_fleet, own_instance_name
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.etcdctl import is_denial
-from fleetrecover.commands.restore import Dependent
-from fleetrecover.commands.schedule import (
+from fleetrecover.diagnosis.advice import format_ssh_line
+from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
+from fleetrecover.endings.run_advice import failed_results_advice
+from fleetrecover.errors import CommandFailed, FormatError, Refused, RemoteError, StoppedPartWay
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.remote import fan_out, probe_hosts
+from fleetrecover.runtime import runtime_of
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.etcdctl import is_denial
+from fleetrecover.shell.restore import Dependent
+from fleetrecover.shell.schedule import (
     LOOP,
     SCRIPT_VERSION,
     Schedule,
@@ -22,16 +31,7 @@ from fleetrecover.commands.schedule import (
     remove_schedule,
     sidecar_path,
 )
-from fleetrecover.commands.shell import join
-from fleetrecover.diagnosis.advice import format_ssh_line
-from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
-from fleetrecover.endings.run_advice import failed_results_advice
-from fleetrecover.errors import CommandFailed, FormatError, Refused, RemoteError, StoppedPartWay
-from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
-from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.remote import fan_out, probe_hosts
-from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.syntax import join
 from fleetrecover.snapshots.permissions import refuse_shared_directories, require_snapshot_dir_access
 from fleetrecover.snapshots.save import serialize_member_definitions, warn_of_unsaved_v2_keys
 from fleetrecover.snapshots.schedule_options import (

@@ -4,9 +4,9 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.commands.schedule import Schedule, ScheduleStatus
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
+from fleetrecover.shell.schedule import Schedule, ScheduleStatus
 
 FIRST_SCHEDULE = Schedule(every=12 * 3600, keep=6, is_keep_default=True)
 """The defaults, which are RKE's."""

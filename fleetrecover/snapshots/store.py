@@ -13,14 +13,14 @@ from pathlib import Path
 from typing import Protocol
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.base import TIMED_OUT
-from fleetrecover.commands.probes import read_file_head
-from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, ReportingTransport, Transport
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.base import TIMED_OUT
+from fleetrecover.shell.probes import read_file_head
+from fleetrecover.shell.schedule import sidecar_path
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, AgeOrder, SnapshotCopy, SnapshotRow, SnapshotState

@@ -9,9 +9,6 @@ from dataclasses import KW_ONLY, dataclass, replace
 from pathlib import Path
 from typing import IO
 
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.base import MAY_RUN_STILL, Action
-from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, integrity, snapshot
 from fleetrecover.etcd.membership import Member
@@ -19,6 +16,9 @@ from fleetrecover.etcd.stored_keys import count_existing_keys
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.base import MAY_RUN_STILL, Action
+from fleetrecover.shell.packed import PackedDatabase
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState

@@ -10,8 +10,6 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.apply.events import Events
-from fleetrecover.commands import probes
-from fleetrecover.commands.history import read_file_times
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import FormatError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, snapshot, wal
@@ -20,6 +18,8 @@ from fleetrecover.etcd.salvage import LogFiles, UnbrokenLog, read_unbroken_log
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Transport
+from fleetrecover.shell import probes
+from fleetrecover.shell.history import read_file_times
 from fleetrecover.snapshots.reach import query_member_files
 from fleetrecover.snapshots.transfer import Progress, download_from_node
 from fleetrecover.survey.live import RunningMember

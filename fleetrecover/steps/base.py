@@ -9,12 +9,12 @@ from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 from typing import ClassVar
 
-from fleetrecover.commands import actions
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, join_text
 from fleetrecover.runtime import Runtime
+from fleetrecover.shell import actions
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.paths import RunPaths
 
 
 @dataclass(frozen=True)

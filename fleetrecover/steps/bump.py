@@ -3,16 +3,16 @@
 from dataclasses import dataclass
 from typing import ClassVar
 
-from fleetrecover.commands import actions, bump, seed
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, remove_run_subdirs
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, Runtime
+from fleetrecover.shell import actions, bump, seed
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.etcdctl import Etcdctl
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import RestoredIdentity, RestoreTool, remove_run_subdirs
 from fleetrecover.steps.base import Explained, Step
 from fleetrecover.steps.data import format_bump_commands, remove_isolated_actions
 

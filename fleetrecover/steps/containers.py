@@ -4,13 +4,13 @@ from dataclasses import KW_ONLY, dataclass, replace
 from typing import ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import actions, election
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.election import ElectionCandidate
-from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, ngettext
 from fleetrecover.runtime import Runtime, with_grace
+from fleetrecover.shell import actions, election
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.election import ElectionCandidate
+from fleetrecover.shell.syntax import quote
 from fleetrecover.steps.base import (
     ActionStep,
     Explained,

@@ -5,14 +5,14 @@ from dataclasses import KW_ONLY, dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import actions, bump
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.distributions import restore_bootstrap_files
-from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, Runtime
+from fleetrecover.shell import actions, bump
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.distributions import restore_bootstrap_files
+from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
 
 

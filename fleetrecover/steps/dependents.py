@@ -3,11 +3,11 @@
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.kubelet import restart_running_kubelet
-from fleetrecover.commands.kubernetes import restart_delayed_containers
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.kubelet import restart_running_kubelet
+from fleetrecover.shell.kubernetes import restart_delayed_containers
 from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
 
 ROLLING = "etcd-rolling-snapshots"

@@ -4,10 +4,10 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import distributions
-from fleetrecover.commands.base import Action
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
+from fleetrecover.shell import distributions
+from fleetrecover.shell.base import Action
 from fleetrecover.steps.base import ActionStep, Explained
 
 

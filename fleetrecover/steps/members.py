@@ -4,11 +4,11 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import actions
-from fleetrecover.commands.base import Action
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, join_text
 from fleetrecover.runtime import Runtime
+from fleetrecover.shell import actions
+from fleetrecover.shell.base import Action
 from fleetrecover.steps.base import Explained, Launch, Step, derived_definition_note
 
 

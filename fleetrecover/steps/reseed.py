@@ -5,17 +5,17 @@ from dataclasses import KW_ONLY, dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import actions, peer_copy, seed
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.distributions import back_up_bootstrap_files
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.peer_copy import PeerRoute
-from fleetrecover.commands.shell import quote
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
+from fleetrecover.shell import actions, peer_copy, seed
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.distributions import back_up_bootstrap_files
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.peer_copy import PeerRoute
+from fleetrecover.shell.syntax import quote
 from fleetrecover.steps.base import Explained, Step, build_explanation
 from fleetrecover.steps.data import remove_isolated_actions
 

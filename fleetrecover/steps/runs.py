@@ -3,13 +3,13 @@
 from dataclasses import KW_ONLY, asdict, dataclass, replace
 from typing import ClassVar
 
-from fleetrecover.commands import actions, restore, seed, units
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.bump import BUMPED
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Proof, RunManifest
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
+from fleetrecover.shell import actions, restore, seed, units
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.bump import BUMPED
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation, reunite_wal_actions
 
 

@@ -3,11 +3,11 @@
 from dataclasses import dataclass
 from typing import ClassVar
 
-from fleetrecover.commands import salvage
-from fleetrecover.commands.shell import quote
 from fleetrecover.etcd.pair import DataPair
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
+from fleetrecover.shell import salvage
+from fleetrecover.shell.syntax import quote
 from fleetrecover.steps.base import Explained, Step
 
 

@@ -5,14 +5,14 @@ from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import peer_copy, seed, snapshots as commands
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.packed import PackedDatabase, format_unpack_command
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, install_restored_data, write_run_json_file
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
+from fleetrecover.shell import peer_copy, seed, snapshots as commands
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.packed import PackedDatabase, format_unpack_command
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import RestoredIdentity, RestoreTool, install_restored_data, write_run_json_file
 from fleetrecover.steps.base import ActionStep, Explained, Launch, Step, build_explanation, derived_definition_note
 from fleetrecover.steps.data import format_bump_commands
 

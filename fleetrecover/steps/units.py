@@ -4,10 +4,10 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import units
-from fleetrecover.commands.base import Action
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime, with_grace
+from fleetrecover.shell import units
+from fleetrecover.shell.base import Action
 from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
 from fleetrecover.steps.containers import FenceTarget
 

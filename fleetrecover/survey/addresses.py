@@ -8,10 +8,10 @@ from collections.abc import Mapping, Set
 from dataclasses import replace
 
 from fleetrecover.cluster.members import addresses_of, host_of_url
-from fleetrecover.commands.evidence import HostAddresses, read_host_addresses
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.model import Transport
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell.evidence import HostAddresses, read_host_addresses
 from fleetrecover.survey.reader import NodeReader
 
 

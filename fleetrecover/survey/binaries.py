@@ -5,9 +5,9 @@ import subprocess
 from pathlib import Path
 
 from fleetrecover import limits
-from fleetrecover.commands.distributions import PROGRAMS
 from fleetrecover.facts import Binaries
 from fleetrecover.language import _, format_text
+from fleetrecover.shell.distributions import PROGRAMS
 
 _MACHINES = {62: "x86_64", 183: "aarch64", 40: "arm", 22: "s390x", 21: "ppc64le", 243: "riscv64"}
 """ELF's `e_machine`, as `uname -m` begins."""

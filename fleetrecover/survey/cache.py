@@ -8,14 +8,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, cast
 
-from fleetrecover.commands import probes
-from fleetrecover.commands.base import Probe
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.salvage import DatabaseDamage, Salvaged
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.facts import ContentComparison, DataCheck, Definition, NodeFacts, Sighting, Survey
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import Policy
+from fleetrecover.shell import probes
+from fleetrecover.shell.base import Probe
 from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import IMAGES, NodeReader, file_time_probes
 from fleetrecover.util.signals import scratch_directory

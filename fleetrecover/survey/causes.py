@@ -12,10 +12,6 @@ from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.cluster.members import host_of_url, port_of_url
 from fleetrecover.cluster.replica import EMPTY_REVISION
 from fleetrecover.cluster.versions import data_version_of_node, image_version
-from fleetrecover.commands import causes, evidence, probes
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.causes import probe_address_unreachable
-from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.output import (
     STACK_LINES,
@@ -29,6 +25,10 @@ from fleetrecover.facts import AWAITS_QUORUM, Container, KeptData, Launcher, Nod
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import ENGINE_UNITS, runtime_name_of, runtime_of
+from fleetrecover.shell import causes, evidence, probes
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.causes import probe_address_unreachable
+from fleetrecover.shell.paths import DEFAULT_DATA
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.util.timestamps import parse_iso_timestamp

@@ -19,7 +19,6 @@ from fleetrecover.cluster.leaders import unhealthy_nodes_with_leader
 from fleetrecover.cluster.members import peer_addresses
 from fleetrecover.cluster.placement import closed_ports_between
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
 from fleetrecover.etcd import wal
 from fleetrecover.facts import (
@@ -32,6 +31,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.remote.fanout import Lookout
+from fleetrecover.shell.snapshots import glance_at_snapshot_dir
 from fleetrecover.survey.addresses import discover_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.cache import ReadCache

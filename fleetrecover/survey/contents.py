@@ -11,12 +11,12 @@ from contextlib import closing
 from enum import Enum, auto
 
 from fleetrecover import bounds
-from fleetrecover.commands.history import StoredKey, split_into_txn_batches
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.facts import KeyComparison
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.losses import Effect, classify_key
 from fleetrecover.language import _
+from fleetrecover.shell.history import StoredKey, split_into_txn_batches
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.util.signals import scratch_directory
 

@@ -6,8 +6,6 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover.cluster.run_data import find_backup_to_read, is_reset_copy_installed
-from fleetrecover.commands import probes
-from fleetrecover.commands.base import Probe
 from fleetrecover.etcd import stores, wal
 from fleetrecover.facts import (
     UNREAD,
@@ -16,6 +14,8 @@ from fleetrecover.facts import (
     RunDir,
 )
 from fleetrecover.language import _
+from fleetrecover.shell import probes
+from fleetrecover.shell.base import Probe
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.live_file import read_member_db
 from fleetrecover.survey.reader import NodeReader, file_time_probes, first_database_probe, has_no_commit

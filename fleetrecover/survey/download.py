@@ -5,9 +5,9 @@ from collections.abc import Callable
 from typing import IO, cast
 
 from fleetrecover import bounds
-from fleetrecover.commands import snapshots as commands
 from fleetrecover.errors import FormatError
 from fleetrecover.language import _
+from fleetrecover.shell import snapshots as commands
 from fleetrecover.survey.reader import NodeReader
 
 

@@ -5,12 +5,12 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from fleetrecover.cluster.instances import own_container_in_fleet
-from fleetrecover.commands import evidence
 from fleetrecover.etcd.config import parse_bool_flag
 from fleetrecover.facts import Definition, Survey
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of, uses_systemd_unit
+from fleetrecover.shell import evidence
 from fleetrecover.survey.reader import NodeReader
 
 

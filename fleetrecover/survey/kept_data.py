@@ -7,9 +7,6 @@ from dataclasses import dataclass, field, replace
 from itertools import cycle
 
 from fleetrecover.cluster.lineage import last_written_term
-from fleetrecover.commands import evidence, probes
-from fleetrecover.commands.history import StoredKey, split_into_txn_batches
-from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.etcd.history import encode_key_value_row, encode_revision_key
 from fleetrecover.etcd.stored_keys import Write, iter_writes_newest_first
@@ -18,6 +15,9 @@ from fleetrecover.kubernetes.losses import Effect, classify_key
 from fleetrecover.language import join_text
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import fan_out
+from fleetrecover.shell import evidence, probes
+from fleetrecover.shell.history import StoredKey, split_into_txn_batches
+from fleetrecover.shell.paths import DEFAULT_DATA
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.live_file import read_if_db_unchanged
 from fleetrecover.survey.reader import (

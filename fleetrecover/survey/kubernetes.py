@@ -9,11 +9,6 @@ from fleetrecover import limits
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.members import host_of_url, port_of_url
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.causes import read_launcher_state, read_pod_setup
-from fleetrecover.commands.distributions import probe_server_readiness
-from fleetrecover.commands.evidence import probe_tcp_ports
-from fleetrecover.commands.kubernetes import ApiServer, query_api_server
 from fleetrecover.diagnosis.kubernetes import LOOPBACK, ControlPlane
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import Launcher, NodeFacts, PodSetup, Role, Survey
@@ -21,6 +16,11 @@ from fleetrecover.language import _
 from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_name_of, runtime_of
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.causes import read_launcher_state, read_pod_setup
+from fleetrecover.shell.distributions import probe_server_readiness
+from fleetrecover.shell.evidence import probe_tcp_ports
+from fleetrecover.shell.kubernetes import ApiServer, query_api_server
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
 

@@ -3,13 +3,13 @@
 import time
 from collections.abc import Callable
 
-from fleetrecover.commands import peer_copy, seed
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.model import Transport
 from fleetrecover.planning.recovery.election import peer_url_and_tls_files
 from fleetrecover.planning.recovery.methods.estimates import NETWORK, Link
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell import peer_copy, seed
 from fleetrecover.survey.reader import NodeReader
 
 

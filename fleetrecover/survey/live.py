@@ -10,15 +10,15 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from fleetrecover import bounds
-from fleetrecover.commands import history as commands
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.etcdctl import KEY_PAGE, KEYS_PER_PAGE, Etcdctl
 from fleetrecover.errors import FormatError, TooMuch
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
 from fleetrecover.remote import READ_POLICY
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell import history as commands
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.etcdctl import KEY_PAGE, KEYS_PER_PAGE, Etcdctl
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
 

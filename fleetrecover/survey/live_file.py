@@ -4,12 +4,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 
-from fleetrecover.commands import probes
-from fleetrecover.commands.history import read_meta_and_root_pages
 from fleetrecover.errors import CommandFailed, FormatError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.pages import run_read_plan
 from fleetrecover.facts import EtcdStatus
+from fleetrecover.shell import probes
+from fleetrecover.shell.history import read_meta_and_root_pages
 from fleetrecover.survey.reader import METAS, NodeReader, read_remote_db
 
 _ATTEMPTS = 3

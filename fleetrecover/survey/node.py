@@ -11,10 +11,6 @@ from fleetrecover.cluster.obstacles import can_ignore_absent_mount, has_run_with
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import find_backup_to_read
 from fleetrecover.cluster.supervisors import units_running_etcd_directly
-from fleetrecover.commands import evidence, node_programs, probes
-from fleetrecover.commands.base import TIMED_OUT, Probe
-from fleetrecover.commands.data_users import GUARD_FAILS, find_data_users
-from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import (
     FORBIDDEN,
     IN_CONTAINER,
@@ -41,6 +37,10 @@ from fleetrecover.runtime import (
 )
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, RunningProcess, belongs_to_cluster
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_name_variant_of, is_same_or_renamed
+from fleetrecover.shell import evidence, node_programs, probes
+from fleetrecover.shell.base import TIMED_OUT, Probe
+from fleetrecover.shell.data_users import GUARD_FAILS, find_data_users
+from fleetrecover.shell.paths import DEFAULT_DATA
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_wal_and_database
 from fleetrecover.survey.prerequisites import (

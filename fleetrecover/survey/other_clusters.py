@@ -6,14 +6,14 @@ from itertools import product
 from urllib.parse import urlsplit
 
 from fleetrecover.cluster.supervisors import units_running_etcd_directly
-from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.rancher import probe_default_member_data
 from fleetrecover.facts import Container, NodeFacts, PodSetup, Supervisor, SupervisorKind, mark_permanent_containers
 from fleetrecover.model import Fleet
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import configured_instance_name, runtime_name_of, runtime_of, uses_systemd_unit
 from fleetrecover.runtime.identity import ANY_ADDRESS, Belongs, ClusterIdentity, belongs_to_cluster
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME, identify_cluster, select_instances
+from fleetrecover.shell.paths import DEFAULT_DATA
+from fleetrecover.shell.rancher import probe_default_member_data
 from fleetrecover.survey.reader import NodeReader
 
 _STATIC_POD = "static-pod"

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fleetrecover import limits
-from fleetrecover.commands.base import Probe
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import Policy
+from fleetrecover.shell.base import Probe
 from fleetrecover.survey.reader import BESIDE, IMAGES, VERSION, NodeReader
 
 CONTENTS = (IMAGES, "wal-file", "ranges")

@@ -11,15 +11,15 @@ from fleetrecover.cluster.certificates import is_certificate_for_host, is_certif
 from fleetrecover.cluster.instances import certificate_paths_on_host
 from fleetrecover.cluster.members import host_of_url
 from fleetrecover.cluster.obstacles import ROOT, exclude_supplied_paths, has_misnamed_peer_certificate
-from fleetrecover.commands import evidence, probes
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.causes import find_missing_user
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import etcdctl_tls_files
 from fleetrecover.facts import Certificate, Container, NodeFacts, Survey
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_name_of, runtime_of, uses_systemd_unit
+from fleetrecover.shell import evidence, probes
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.causes import find_missing_user
 from fleetrecover.survey.reader import NodeReader
 
 Bundle = Mapping[str, bytes]

@@ -5,9 +5,6 @@ from dataclasses import KW_ONLY, dataclass, field
 from typing import Any
 
 from fleetrecover import bounds
-from fleetrecover.commands import evidence, probes
-from fleetrecover.commands.base import NO_PROGRAM, NOT_RUN, SIGNALLED, TIMED_OUT, Probe
-from fleetrecover.commands.node_programs import filter_required_programs
 from fleetrecover.errors import FormatError, MissingProgram, OddAnswer
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.pages import PAGE_SIZES, ReadPages, run_read_plan
@@ -15,6 +12,9 @@ from fleetrecover.facts import UNREAD, Problem
 from fleetrecover.language import _, ngettext
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
 from fleetrecover.remote import PROBE_POLICY, Policy
+from fleetrecover.shell import evidence, probes
+from fleetrecover.shell.base import NO_PROGRAM, NOT_RUN, SIGNALLED, TIMED_OUT, Probe
+from fleetrecover.shell.node_programs import filter_required_programs
 from fleetrecover.util.parsing import parse_or_raise_format_error
 
 IMAGES = "images"

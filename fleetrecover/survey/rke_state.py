@@ -14,7 +14,6 @@ from fleetrecover import bounds
 from fleetrecover.cluster.certificates import is_certificate_for_host, is_certificate_usable
 from fleetrecover.cluster.obstacles import has_misnamed_peer_certificate
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.commands import snapshots as commands
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd import bbolt, protobuf, snapshot
 from fleetrecover.etcd.stored_keys import parse_write_row
@@ -23,6 +22,7 @@ from fleetrecover.inventory.rke_state import extract_etcd_certificates, extract_
 from fleetrecover.language import _, join_text
 from fleetrecover.model import Host, Transport
 from fleetrecover.runtime import RkeEtcd
+from fleetrecover.shell import snapshots as commands
 from fleetrecover.survey.download import download_file
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.prerequisites import Bundle, probe_instance_prerequisites

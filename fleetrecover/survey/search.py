@@ -10,13 +10,13 @@ from functools import partial
 
 from fleetrecover.cluster.instances import describe_instance, own_container
 from fleetrecover.cluster.obstacles import ROOT
-from fleetrecover.commands.search import EtcdTraces, WalHolder, find_etcd_processes_and_units
 from fleetrecover.diagnosis.rules.instances import unsupported_setup_findings
 from fleetrecover.errors import InputError
 from fleetrecover.facts import Container, PodSetup, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text
 from fleetrecover.model import EtcdSettings, Fleet, Host, Transport
 from fleetrecover.runtime import KINDS, list_all_etcd_containers, runtime_name_of, runtime_of, uses_systemd_unit
+from fleetrecover.shell.search import EtcdTraces, WalHolder, find_etcd_processes_and_units
 from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader

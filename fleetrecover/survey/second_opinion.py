@@ -9,8 +9,6 @@ from fleetrecover import limits
 from fleetrecover.cluster.declared_dead import NO_GREETING, classify_ssh_contact, find_host_sighting, is_member_alive
 from fleetrecover.cluster.instances import certificate_paths_on_host, own_container_in_fleet
 from fleetrecover.cluster.members import PEER_PORT, addresses_of, host_of_url, map_members_to_hosts, port_of_url
-from fleetrecover.commands.evidence import CertificateBytes, probe_tcp_ports, read_certificate_files
-from fleetrecover.commands.peer_port import query_port
 from fleetrecover.errors import RemoteError, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Problem, Sighting, Survey
@@ -20,6 +18,8 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.remote.reach import NotReady
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, Listener, belongs_to_cluster
+from fleetrecover.shell.evidence import CertificateBytes, probe_tcp_ports, read_certificate_files
+from fleetrecover.shell.peer_port import query_port
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.background import start_in_background

@@ -5,8 +5,6 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover.cluster.instances import own_container_in_fleet
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl
 from fleetrecover.etcd.etcdctl import EndpointStatus, status_reports_alarms
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import (
@@ -22,6 +20,8 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Result, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.etcdctl import NOT_ACCEPTING, Etcdctl
 from fleetrecover.survey.reader import (
     NodeReader,
 )

@@ -16,10 +16,6 @@ from fleetrecover.cluster.symptoms import (
     unknown_peer_error,
     was_stopped_repeatedly,
 )
-from fleetrecover.commands import rancher, symptoms
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.evidence import CertificateFiles, probe_tcp_ports
-from fleetrecover.commands.symptoms import read_last_unit_exit, read_pod_stop_causes
 from fleetrecover.etcd.output import FORGOTTEN, find_fatal_error
 from fleetrecover.etcd.symptoms import (
     WINDOW,
@@ -32,6 +28,10 @@ from fleetrecover.facts import Container, NodeFacts, Problem
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import is_rancher, runtime_name_of, runtime_of
+from fleetrecover.shell import rancher, symptoms
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.evidence import CertificateFiles, probe_tcp_ports
+from fleetrecover.shell.symptoms import read_last_unit_exit, read_pod_stop_causes
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.run_names import parse_run_start_time
 from fleetrecover.util.timestamps import parse_iso_timestamp

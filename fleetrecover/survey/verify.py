@@ -7,8 +7,6 @@ from functools import partial
 
 from fleetrecover.cluster.symptoms import addresses_outside_inventory
 from fleetrecover.cluster.versions import etcd_version_of, oldest_running_version
-from fleetrecover.commands import bump
-from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.diagnosis.rules.versions import FIRST
 from fleetrecover.diagnosis.verification import (
     Expectation,
@@ -25,6 +23,8 @@ from fleetrecover.model import Fleet, Host, Result, Transport
 from fleetrecover.planning.plan import Plan
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell import bump
+from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.steps import AddMember, RemoveMember, SeedData, UpdateMember
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey

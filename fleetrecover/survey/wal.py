@@ -8,11 +8,11 @@ from contextlib import ExitStack, closing
 from typing import Any
 
 from fleetrecover import bounds
-from fleetrecover.commands import probes
-from fleetrecover.commands.base import Probe
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import wal
 from fleetrecover.language import _
+from fleetrecover.shell import probes
+from fleetrecover.shell.base import Probe
 from fleetrecover.survey.reader import NodeReader
 
 

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.base import BUSY, TIMED_OUT
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, Unreachable
 from fleetrecover.records.journal import Journal
+from fleetrecover.shell.base import BUSY, TIMED_OUT
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver
 from tests.fakes.transport import FakeTransport, failed

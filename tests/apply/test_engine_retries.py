@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.records.journal import Journal
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver, undo_driver
 from tests.fakes.nodes import make_container

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fleetrecover.commands.paths import RunPaths
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps.containers import RestartHung
 from tests.apply import test_waiting
 from tests.fakes.transport import failed

@@ -10,10 +10,10 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import UNDO
 from fleetrecover.apply.kubelets import restart_kubelets_meanwhile, start_dependents
-from fleetrecover.commands.codes import KUBELET_LOST
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed
 from fleetrecover.remote import WaitTimeout
+from fleetrecover.shell.codes import KUBELET_LOST
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes.transport import FakeTransport, failed
 from tests.planning.builders import stopped_survey
 

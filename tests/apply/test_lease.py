@@ -10,14 +10,14 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.apply import lease as h
-from fleetrecover.commands import actions, probes
-from fleetrecover.commands.base import BUSY, NOT_RUN
-from fleetrecover.commands.codes import NOT_OURS
-from fleetrecover.commands.node_programs import find_missing_programs
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Held, Refused, StoppedPartWay, Unreachable
 from fleetrecover.facts import Lease, NodeFacts
 from fleetrecover.flows import session
+from fleetrecover.shell import actions, probes
+from fleetrecover.shell.base import BUSY, NOT_RUN
+from fleetrecover.shell.codes import NOT_OURS
+from fleetrecover.shell.node_programs import find_missing_programs
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from tests.fakes import surveys

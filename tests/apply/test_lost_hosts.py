@@ -9,11 +9,11 @@ from fleetrecover import steps as s
 from fleetrecover.apply.instances import describe_instance_and_log
 from fleetrecover.apply.unreachable_hosts import LostHosts
 from fleetrecover.apply.waiting import poll_with_progress, wait_healthy
-from fleetrecover.commands import activity
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import ScriptTimedOut, Unreachable
 from fleetrecover.model import SshSettings
 from fleetrecover.remote import WaitTimeout
+from fleetrecover.shell import activity
+from fleetrecover.shell.paths import RunPaths
 from tests.apply import test_waiting
 from tests.fakes.transport import failed
 

@@ -11,13 +11,13 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.handlers import RECOVER, SINGLE_STEP
 from fleetrecover.apply.instances import extract_error_line
 from fleetrecover.apply.membership import await_joined, build_joiner_initial_cluster, remove_failed_learner
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Container
 from fleetrecover.model import Command, Host
 from fleetrecover.records.journal import Journal
 from fleetrecover.remote import WaitTimeout
+from fleetrecover.shell.paths import RunPaths
 from tests.apply.test_stages import Conversations, Onlooker
 from tests.etcd.writers import WalWriter, add
 from tests.fakes import surveys

@@ -10,15 +10,15 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.apply.restore import send_snapshot
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.snapshots.archive import locate_database
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.steps.snapshots import SnapshotSource
-from tests.commands.shells import EACH_SHELL
 from tests.fakes.drivers import LocalDriver
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, survey
+from tests.shell.shells import EACH_SHELL
 from tests.snapshots.files import rke_zip, snapshot
 
 CONTENT = snapshot(20) + bytes(2 << 20)

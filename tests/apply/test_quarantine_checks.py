@@ -14,11 +14,11 @@ from fleetrecover.apply import bump, reset
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.isolation import await_revision_and_hash
 from fleetrecover.apply.seed_source import BootResult
-from fleetrecover.commands import probes
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.records.journal import Journal
+from fleetrecover.shell import probes
+from fleetrecover.shell.paths import RunPaths
 from tests.etcd.test_seed import REVOKE, written
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver

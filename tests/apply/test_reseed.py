@@ -12,8 +12,6 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.apply import seed_source
-from fleetrecover.commands import actions, probes, seed as seed_commands
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError
 from fleetrecover.etcd.bbolt import DbFacts, read_db_facts
 from fleetrecover.etcd.local import inspect_path
@@ -24,12 +22,14 @@ from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
 from fleetrecover.runtime.containers import Containers
-from tests.commands.shells import SHELLS, program
+from fleetrecover.shell import actions, probes, seed as seed_commands
+from fleetrecover.shell.paths import RunPaths
 from tests.etcd import cases
 from tests.etcd.reseeding import seeded
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver
 from tests.fakes.local import LocalTransport, Quiet
+from tests.shell.shells import SHELLS, program
 
 pytestmark = pytest.mark.long
 

@@ -7,13 +7,13 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import RestoredIdentity, RestoreTool
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.facts import RunManifest
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import RestoredIdentity, RestoreTool
 from fleetrecover.steps.labels import list_step_classes
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver, undo_driver

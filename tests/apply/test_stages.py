@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from fleetrecover import limits, steps as s
-from fleetrecover.commands.base import BUSY, LOST_HOLD, TIMED_OUT, Action, Probe
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, OutcomeUnknown, StoppedPartWay, Unreachable
 from fleetrecover.facts import RunManifest
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
+from fleetrecover.shell.base import BUSY, LOST_HOLD, TIMED_OUT, Action, Probe
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver
 from tests.fakes.transport import FakeTransport, failed, reply

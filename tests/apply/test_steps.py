@@ -12,12 +12,12 @@ import pytest
 from fleetrecover import limits, steps as s
 from fleetrecover.apply import reset
 from fleetrecover.apply.start import unblock_held_units
-from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.docker.rewrite import derive_isolated_container
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, Refused
 from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.model import Command, Host
+from fleetrecover.shell.base import TIMED_OUT
 from tests.apply import test_quarantine_checks as test_proof
 from tests.apply.test_membership import JOIN, OWN, PATHS, URL, Bench
 from tests.apply.test_stages import Onlooker

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover.apply.undelete import KeyWriter, await_claims_and_list_unbound, find_vanished_and_changed_keys
-from fleetrecover.commands import history as commands
 from fleetrecover.etcd.protobuf import encode_bytes_field
 from fleetrecover.history.undelete.planner import Wanted, format_key_name, plan_undelete
+from fleetrecover.shell import history as commands
 from tests.fakes.history import Story, key_of
 
 BOUND = encode_bytes_field(1, b"Bound")

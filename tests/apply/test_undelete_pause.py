@@ -6,9 +6,9 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.apply import controllers
-from fleetrecover.commands.kubernetes import ControllerManager
 from fleetrecover.errors import StoppedPartWay, Unreachable
 from fleetrecover.model import Fleet, Host, Result
+from fleetrecover.shell.kubernetes import ControllerManager
 from tests.fakes.history import Story
 
 

@@ -12,18 +12,18 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.instances import describe_instance_and_log, describe_member_and_log, extract_error_line
 from fleetrecover.apply.isolation import await_revision_and_hash
 from fleetrecover.apply.waiting import answers_linearizable_read, build_first_healthy_poll, poll_with_progress
-from fleetrecover.commands import election
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unreachable, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.remote import WaitTimeout
+from fleetrecover.shell import election
 from tests.apply import test_quarantine_checks as test_proof
 from tests.apply.test_membership import ADD, JOIN, OWN, PATHS, PROMOTE, REMOVE, START, URL, Bench
 from tests.apply.test_stages import Onlooker
-from tests.commands.test_election import MEMBER
 from tests.fakes import surveys
 from tests.fakes.cluster import UNHEALTHY, Cluster, Engine, Listed
 from tests.fakes.transport import failed
+from tests.shell.test_election import MEMBER
 
 BASE = ("etcd1", PATHS, "/d")
 SPEC = require_container_spec(OWN[1].spec)

@@ -22,7 +22,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)  # whoever runs the tes
 from fleetrecover.cli import context, root
 from fleetrecover.flows.recovery import flow, observe
 from fleetrecover.survey import collect
-from fleetrecover.commands.paths import RunPaths
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import AwaitQuorum, Promote
 
 STEP = AwaitQuorum("etcd1", RunPaths("/keep", "r1"), "/data", ("etcd1",))

@@ -10,7 +10,6 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from fleetrecover.cluster.certificates import list_tls_file_faults, parse_and_check_certificate
-from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.rules.certificates import (
     certificate_validity_findings,
     expired_quorum_finding,
@@ -18,6 +17,7 @@ from fleetrecover.diagnosis.rules.certificates import (
 )
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.lab.pki import NOT_AFTER, Authority
+from fleetrecover.shell.evidence import CertificateBytes, CertificateFiles
 from tests.diagnosis.builders import unreachable_node
 from tests.fakes.surveys import TAKEN, node, survey
 

@@ -8,12 +8,12 @@ import pytest
 
 from fleetrecover.cluster.lineage import BackupLead, compare_backups_with_cluster
 from fleetrecover.cluster.run_data import is_reset_copy_installed, should_read_from_backup
-from fleetrecover.commands.probes import parse_run_manifest
 from fleetrecover.diagnosis.data_advice import restore_latest_backup_advice
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.facts import KeptData, NodeFacts, RunDir
 from fleetrecover.planning.undo.safety import refuse_undoing_repair
+from fleetrecover.shell.probes import parse_run_manifest
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, SECOND_RUN, finished_run_dir
 from tests.fakes.logs import log
 from tests.fakes.surveys import members, node, status, survey

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.apply.lease import LeaseHolder
-from fleetrecover.commands import bump, probes, restore
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.model import Host
+from fleetrecover.shell import bump, probes, restore
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.survey.reader import NodeReader
 from tests.flows.builders import LocalShell
 

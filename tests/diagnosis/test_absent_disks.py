@@ -7,7 +7,6 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.obstacles import can_ignore_absent_mount
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.endings.conclusion import diagnose_and_verify
@@ -15,6 +14,7 @@ from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.facts import AbsentDisk, RunDir, RunManifest
 from fleetrecover.flows.recovery.observe import reconcile_with_earlier_runs
 from fleetrecover.planning.plan import RevisionAction
+from fleetrecover.shell.paths import runs_root_for_absent_disk
 from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.nodes import make_log
 from tests.planning.builders import (

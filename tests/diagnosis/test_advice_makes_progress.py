@@ -9,7 +9,6 @@ import pytest
 from fleetrecover.cluster.declared_dead import dead_argument_for, resolve_dead_arguments
 from fleetrecover.cluster.members import ClusterMember, live_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.probes import parse_run_manifest
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
@@ -23,6 +22,7 @@ from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import salvage
 from fleetrecover.flows.recovery import flow, observe
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
+from fleetrecover.shell.probes import parse_run_manifest
 from fleetrecover.steps import RemoveMember
 from tests.diagnosis.builders import DOWN, assert_blocked, rebootstrapped_member, unreachable_node
 from tests.fakes.logs import log

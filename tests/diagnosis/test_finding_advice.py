@@ -6,11 +6,11 @@ import pytest
 
 from fleetrecover.apply.lease import build_lock_failure_error
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.facts import Container, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.model import Command, Result
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey
 

@@ -12,9 +12,6 @@ from rich.console import Console
 
 from fleetrecover.cluster.certificates import parse_and_check_certificate
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.commands.probes import parse_data_listing
 from fleetrecover.diagnosis.advice import (
     describe_missing_permission,
     permission_advice,
@@ -29,6 +26,9 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import DataDir, NodeFacts, Problem, Supervisor, SupervisorKind
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.report.console import print_survey
+from fleetrecover.shell import snapshots as commands
+from fleetrecover.shell.evidence import CertificateBytes, CertificateFiles
+from fleetrecover.shell.probes import parse_data_listing
 from fleetrecover.snapshots.advice import add_snapshot_finding
 from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.snapshots.listing import list_snapshots

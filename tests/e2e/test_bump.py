@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.lab import Lab
+from fleetrecover.shell.schedule import BUMP_STEP
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole

@@ -7,7 +7,6 @@ from contextlib import closing
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.flows.recovery.run import RecoveryRun
@@ -15,6 +14,7 @@ from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from fleetrecover.remote import open_transport
+from fleetrecover.shell.pod_scripts import MANIFESTS
 from fleetrecover.steps import ROLLING
 from tests.e2e.conditions import etcd_exits
 from tests.e2e.conftest import Fleet

@@ -6,10 +6,10 @@ import os
 import pytest
 import yaml
 
-from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
+from fleetrecover.shell.pod_scripts import MANIFESTS
 from tests.e2e.advice import type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION
 from tests.e2e.snapshots import saved

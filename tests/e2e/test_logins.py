@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands.environment import HELPER_LABEL
 from fleetrecover.lab import Lab
+from fleetrecover.shell.environment import HELPER_LABEL
 from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import lose_two
 from tests.e2e.test_data_directories import everything_is_there

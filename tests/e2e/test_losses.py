@@ -4,8 +4,8 @@ import tarfile
 
 import pytest
 
-from fleetrecover.commands.etcdctl import KEY_PAGE
 from fleetrecover.lab.client import encode_base64
+from fleetrecover.shell.etcdctl import KEY_PAGE
 from tests import schemas
 
 pytestmark = pytest.mark.lab

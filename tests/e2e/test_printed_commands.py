@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.units import blocking_drop_in_path
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab, breaks, rke, systemd
@@ -16,6 +15,7 @@ from fleetrecover.remote import open_transport
 from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import ContainerManualCommands
 from fleetrecover.runtime.static_pod import PodManualCommands
+from fleetrecover.shell.units import blocking_drop_in_path
 from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
 from tests.e2e.advice import finding, follow, quoted, run_first, type_lines, types, with_sudo_password

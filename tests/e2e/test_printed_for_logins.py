@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover.commands.environment import HELPER_LABEL
-from fleetrecover.commands.login_shell import probe_root_access
 from fleetrecover.errors import RemoteError
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.remote import open_transport
+from fleetrecover.shell.environment import HELPER_LABEL
+from fleetrecover.shell.login_shell import probe_root_access
 from fleetrecover.survey.reader import NodeReader
 from tests.e2e.advice import ACCOUNT, PASSWORD, type_line, type_on, types, with_sudo_password
 from tests.e2e.test_first_login import FAILLOCK

@@ -14,7 +14,6 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.isolation import build_isolated_health_poll
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CheckFailed
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
@@ -23,6 +22,7 @@ from fleetrecover.lab import Lab
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.remote import open_transport
 from fleetrecover.runtime import LOOPBACK
+from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.steps import ProveSeed
 from tests.e2e.conftest import Fleet
 from tests.fakes.local import Quiet

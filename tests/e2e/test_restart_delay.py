@@ -6,11 +6,11 @@ from contextlib import contextmanager
 import pytest
 import yaml
 
-from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.lab import kubelets
 from fleetrecover.lab.control_plane import API_SERVER, CONTROLLER_MANAGER, create_api_client
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
+from fleetrecover.shell.pod_scripts import MANIFESTS
 from tests.e2e.advice import type_lines, types, with_sudo_password
 from tests.e2e.snapshots import saved
 

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Definition
 from fleetrecover.lab import Lab, systemd
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.shell.paths import RunPaths
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import write_and_kill
 from tests.e2e.tool import Ran, Tool, tree_hash

@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
-from fleetrecover.commands.units import blocking_drop_in_path
 from fleetrecover.lab import systemd
 from fleetrecover.lab.system import wait_until
+from fleetrecover.shell.units import blocking_drop_in_path
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import restored, saved
 from tests.e2e.test_units import STARTS

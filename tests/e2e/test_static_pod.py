@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.lab.kinds import host_kind_of
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.paths import RunPaths
 from tests.e2e.conftest import ELECTION
 from tests.e2e.outages import assert_whole, lose_two_at_rest
 from tests.e2e.test_runtimes import node_of

@@ -5,9 +5,9 @@ import shlex
 
 import pytest
 
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.units import block_unit_start
 from fleetrecover.lab import systemd
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.units import block_unit_start
 from tests.e2e.advice import quoted
 from tests.e2e.conditions import etcd_exits
 from tests.e2e.faults import killed

@@ -2,9 +2,9 @@
 
 import pytest
 
-from fleetrecover.commands.units import DEPENDENTS
 from fleetrecover.lab import systemd
 from fleetrecover.lab.system import wait_until
+from fleetrecover.shell.units import DEPENDENTS
 from tests.e2e.outages import lose_two_at_rest
 from tests.e2e.snapshots import saved
 from tests.harness.shapes import MAKES, manage, unmanage

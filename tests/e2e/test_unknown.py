@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands.node_programs import PROGRAMS, Need
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
+from fleetrecover.shell.node_programs import PROGRAMS, Need
 from fleetrecover.steps import ROLLING
 from tests.e2e.advice import finding, type_lines, types, with_sudo_password
 from tests.e2e.outages import assert_whole

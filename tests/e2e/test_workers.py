@@ -6,13 +6,13 @@ from contextlib import contextmanager
 
 import pytest
 
-from fleetrecover.commands.data_users import find_data_users
 from fleetrecover.lab import Lab, rke
 from fleetrecover.lab.system import wait_until
 from fleetrecover.lab.worker import DEAD_MOUNT, make_worker
 from fleetrecover.model import Result
 from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import Containers
+from fleetrecover.shell.data_users import find_data_users
 from tests.e2e.advice import quoted, type_line, type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION
 from tests.e2e.snapshots import saved

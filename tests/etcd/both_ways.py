@@ -3,10 +3,10 @@
 import tempfile
 from pathlib import Path
 
-from fleetrecover.commands import probes
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import wal
 from fleetrecover.model import Host
+from fleetrecover.shell import probes
 from fleetrecover.survey.reader import NodeReader
 from tests.fakes.local import LocalTransport
 

@@ -4,10 +4,10 @@ import subprocess
 
 import pytest
 
-from fleetrecover.commands import probes
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.wal import Bookmark, load_log, read_log
 from fleetrecover.model import Result
+from fleetrecover.shell import probes
 from tests.etcd.writers import cluster, snap
 
 

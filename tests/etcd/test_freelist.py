@@ -5,12 +5,12 @@ import struct
 
 import pytest
 
-from fleetrecover.commands.salvage import verify_tree_and_read_rows
 from fleetrecover.etcd import bbolt, integrity
 from fleetrecover.etcd.pages import FREELIST, MAGIC, META, NO_FREELIST, PAGE_HEADER, VERSION, fnv64a, read_meta
 from fleetrecover.etcd.salvage import LogFiles, find_database_damage
 from fleetrecover.etcd.snapshot import file_range_reader
 from fleetrecover.model import Host
+from fleetrecover.shell.salvage import verify_tree_and_read_rows
 from fleetrecover.survey.reader import NodeReader
 from tests.etcd.damage import PAGE, overwrite
 from tests.etcd.writers import etcd_db

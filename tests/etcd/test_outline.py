@@ -7,13 +7,13 @@ from contextlib import suppress
 
 import pytest
 
-from fleetrecover.commands import probes
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.etcd.outline import assemble_segment, cut_outline, find_offset_after_entry
 from fleetrecover.etcd.requests import scan_wal_entries
 from fleetrecover.etcd.wal import Bookmark, read_log
 from fleetrecover.model import Host
+from fleetrecover.shell import probes
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.parsing import gunzip_bounded

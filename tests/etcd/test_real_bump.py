@@ -9,10 +9,6 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.bumps import BUMP
-from fleetrecover.commands.bump import KeyDigest, hash_unleased_keys, patch_database
-from fleetrecover.commands.etcdctl import KEYS_PER_PAGE, Etcdctl
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import join
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.bump import plan_revision_bump
@@ -21,6 +17,10 @@ from fleetrecover.etcd.pages import run_read_plan
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Result
+from fleetrecover.shell.bump import KeyDigest, hash_unleased_keys, patch_database
+from fleetrecover.shell.etcdctl import KEYS_PER_PAGE, Etcdctl
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.syntax import join
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster, Node
 from tests.etcd.reseeding import read, seed_from

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Sequence
 
 import pytest
 
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import join
 from fleetrecover.etcd.etcdctl import OF_KEYS, HashKV
 from fleetrecover.model import Result
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.etcdctl import Etcdctl
+from fleetrecover.shell.syntax import join
 from fleetrecover.survey.verify import COMPACTED, FUTURE
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster, Node

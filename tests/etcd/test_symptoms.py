@@ -6,12 +6,12 @@ from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
-from fleetrecover.commands.paths import LAST_CLEANED_RUN
-from fleetrecover.commands.shell import quote
-from fleetrecover.commands.symptoms import read_log_and_last_clean_time, read_notable_log_lines
 from fleetrecover.etcd.output import NEXT_LOG
 from fleetrecover.etcd.symptoms import REMOVED, RUN_ENDED, FlushTimes, parse_log_symptoms, parse_wal_fsync_metrics
 from fleetrecover.model import Command
+from fleetrecover.shell.paths import LAST_CLEANED_RUN
+from fleetrecover.shell.symptoms import read_log_and_last_clean_time, read_notable_log_lines
+from fleetrecover.shell.syntax import quote
 
 NOW = datetime(2026, 1, 2, 12, tzinfo=UTC).timestamp()
 START, SERVES = "I | etcdmain: etcd Version: 3.4.23", "I | embed: ready to serve client requests"

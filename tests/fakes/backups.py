@@ -12,11 +12,11 @@ from types import SimpleNamespace
 from fleetrecover.checks.snapshots import snapshot_findings
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
-from fleetrecover.commands.base import TIMED_OUT
-from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.flows.check import collect_check_inputs
 from fleetrecover.model import Result
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
+from fleetrecover.shell.base import TIMED_OUT
+from fleetrecover.shell.schedule import BUMP_STEP
 from fleetrecover.snapshots.advice import NEWEST
 from fleetrecover.snapshots.catalogue import snapshot_finding
 from fleetrecover.snapshots.finder import SnapshotFinder

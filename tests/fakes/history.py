@@ -5,12 +5,12 @@ import sqlite3
 
 from rich.console import Console
 
-from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.clock import LEASES, RevisionClock, parse_lease_renewal
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
 from fleetrecover.history.rewind import write_database
+from fleetrecover.shell.history import StoredKey
 
 
 def stored(uid="", *, terminating=False, controller="", spec=b"", status=b"", labels=(), finalizer=""):

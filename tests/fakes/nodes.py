@@ -11,7 +11,6 @@ from functools import cache, partial
 from typing import Any, Self
 
 from fleetrecover import steps as s
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.etcd.bbolt import DbFacts
@@ -40,6 +39,7 @@ from fleetrecover.facts import (
 )
 from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.units import TOUCHING
+from fleetrecover.shell.paths import RunPaths
 from tests.etcd.writers import WalWriter, conf_change, put
 
 

@@ -5,10 +5,10 @@ from dataclasses import replace
 from typing import Self
 
 from fleetrecover import steps as s
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.undo import planner as u
+from fleetrecover.shell.restore import RestoreState
 from tests.fakes.nodes import Effect, FakeFleet, Node, make_container, make_log
 from tests.fakes.undo import UndoFleet
 from tests.planning.builders import plan_restore

@@ -21,9 +21,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import IO, Any
 
-from fleetrecover.commands.base import NOT_RUN
 from fleetrecover.errors import CommandFailed, OutcomeUnknown
 from fleetrecover.model import Command, Host, Result
+from fleetrecover.shell.base import NOT_RUN
 
 Answer = Any
 """See the module's text; mypy cannot say a type that contains itself and callables of itself."""

@@ -9,7 +9,6 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.units import MADE_ANEW
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OutcomeUnknown, Unreachable
 from fleetrecover.flows import session
 from fleetrecover.flows.recovery import flow as recover_flow
@@ -18,6 +17,7 @@ from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.restore import flow as restore
 from fleetrecover.flows.undo.cleanup import delete_run_backups
 from fleetrecover.flows.undo.flow import undo_run
+from fleetrecover.shell.units import MADE_ANEW
 from fleetrecover.steps.labels import list_step_classes
 from tests.flows.builders import PANIC, env, fail_once, with_stopped_member
 from tests.planning.builders import plan_restore, with_node

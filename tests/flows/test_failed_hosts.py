@@ -7,7 +7,6 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.codes import STILL_RUNNING
 from fleetrecover.endings.run_advice import FinalState, describe_stopped_run
 from fleetrecover.errors import CommandFailed, StoppedPartWay, Unreachable
 from fleetrecover.facts import DataUser, Sighting
@@ -25,6 +24,7 @@ from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.report.confirmation import build_consequence_rows
+from fleetrecover.shell.codes import STILL_RUNNING
 from fleetrecover.util.run_names import LAST
 from tests.flows.builders import PANIC, env, fail_once, with_stopped_member
 from tests.planning.builders import healthy_survey, with_node

@@ -9,7 +9,6 @@ from random import Random
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RunDir
@@ -17,6 +16,7 @@ from fleetrecover.flows.new_hosts import DefinitionFinder, find_removed_definiti
 from fleetrecover.flows.recovery import observe
 from fleetrecover.model import EtcdSettings
 from fleetrecover.planning.restore.new_hosts import data_and_wal_dirs_by_host
+from fleetrecover.shell.schedule import sidecar_path
 from fleetrecover.snapshots.archive import Attachments
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import database, node, survey

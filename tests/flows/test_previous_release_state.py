@@ -11,9 +11,6 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands import actions, probes
-from fleetrecover.commands.base import BUSY
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
@@ -21,6 +18,9 @@ from fleetrecover.model import Host
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.runtime.containers import Containers
+from fleetrecover.shell import actions, probes
+from fleetrecover.shell.base import BUSY
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import CopyData, InstallCopy, ResetInIsolation
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.reader import NodeReader

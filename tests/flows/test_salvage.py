@@ -22,9 +22,6 @@ import pytest
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.commands import probes
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.salvage import verify_tree_and_read_rows
 from fleetrecover.errors import CommandFailed, FormatError, InputError
 from fleetrecover.etcd import integrity, local, snapshot
 from fleetrecover.etcd.pages import read_meta
@@ -41,6 +38,9 @@ from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.recovery.methods.reseed_preflight import ReseedSpec
 from fleetrecover.records.redact import Redactor, iter_strings, redact_survey
 from fleetrecover.report.losses import loss_rows_for_prompt
+from fleetrecover.shell import probes
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.salvage import verify_tree_and_read_rows
 from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.data_files import _read_data_unless_cached

@@ -10,7 +10,10 @@ from pprint import pformat
 from types import SimpleNamespace
 from typing import Any
 
-from fleetrecover.commands import (
+from fleetrecover.errors import FormatError
+from fleetrecover.model import Result
+from fleetrecover.runtime.containers import Containers
+from fleetrecover.shell import (
     containers,
     etcdctl,
     evidence,
@@ -22,12 +25,9 @@ from fleetrecover.commands import (
     snapshots,
     supervisors,
 )
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import RestoreState
-from fleetrecover.errors import FormatError
-from fleetrecover.model import Result
-from fleetrecover.runtime.containers import Containers
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import RestoreState
 
 CTL = etcdctl.Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379")
 MANIFEST = {"run": "r1", "cluster": "prod", "survivor": "n1", "started": "2026", "kind": "reset", "dead": ["n3"]}

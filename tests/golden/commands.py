@@ -1,6 +1,6 @@
 """Every command that is ever sent to a node, with arguments of every kind: its script, and how long and how much it may take.
 
-Whether a script does what it should is judged by running it (tests/commands, tests/snapshots); here it is held as it is, so
+Whether a script does what it should is judged by running it (tests/shell, tests/snapshots); here it is held as it is, so
 that a change of one of them, or of a limit, is seen by whoever reads the difference.
 """
 
@@ -10,7 +10,15 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.commands import (
+from fleetrecover.etcd.bump import Patch
+from fleetrecover.etcd.log import Append, HardState
+from fleetrecover.etcd.pages import MetaPage
+from fleetrecover.etcd.pair import Base, BaseKind, DataPair
+from fleetrecover.etcd.seed import Piece
+from fleetrecover.model import Command
+from fleetrecover.runtime.containers import Containers
+from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.shell import (
     actions,
     activity,
     bump,
@@ -42,28 +50,20 @@ from fleetrecover.commands import (
     search,
     seed,
     services,
-    shell,
     snapshots,
     space,
     supervisors,
     symptoms,
+    syntax,
     trial,
     units,
     wal_dir,
 )
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.probes import read_file_part
-from fleetrecover.commands.restore import RestoredIdentity
-from fleetrecover.commands.schedule import SchedulePaths
-from fleetrecover.etcd.bump import Patch
-from fleetrecover.etcd.log import Append, HardState
-from fleetrecover.etcd.pages import MetaPage
-from fleetrecover.etcd.pair import Base, BaseKind, DataPair
-from fleetrecover.etcd.seed import Piece
-from fleetrecover.model import Command
-from fleetrecover.runtime.containers import Containers
-from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.probes import read_file_part
+from fleetrecover.shell.restore import RestoredIdentity
+from fleetrecover.shell.schedule import SchedulePaths
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import make_container
 from tests.golden.texts import readable
@@ -79,7 +79,7 @@ APPEND = Append("0.wal", 512, b"\0record", True, HardState(2, 1, 9))
 SHELL_ODD = "it's $HOME; a b"
 """A word that must be quoted wherever it stands."""
 
-FILES = sorted(Path(shell.__file__).with_name("scripts").iterdir())
+FILES = sorted(Path(syntax.__file__).with_name("scripts").iterdir())
 
 Made = tuple[str, Any]
 
@@ -376,15 +376,15 @@ def _seed() -> Iterator[Made]:
 
 
 def _shell() -> Iterator[Made]:
-    yield "copied", shell.copy_preferring_reflink("/a", "/b")
-    yield "join", shell.join(["a b", "c"])
-    yield "octal", shell.encode_octal_escapes(b"a\0")
-    yield "printf", shell.printf(b"a\0")
-    yield "printf nothing", shell.printf(b"")
-    yield "quote", shell.quote(SHELL_ODD)
-    yield "write_file", shell.write_file("/f", b"x")
-    yield "write_file of a dash", shell.write_file("-f", b"x", 0)
-    yield "write_file any mode", shell.write_file("/f", b"x", 0o7777)
+    yield "copied", syntax.copy_preferring_reflink("/a", "/b")
+    yield "join", syntax.join(["a b", "c"])
+    yield "octal", syntax.encode_octal_escapes(b"a\0")
+    yield "printf", syntax.printf(b"a\0")
+    yield "printf nothing", syntax.printf(b"")
+    yield "quote", syntax.quote(SHELL_ODD)
+    yield "write_file", syntax.write_file("/f", b"x")
+    yield "write_file of a dash", syntax.write_file("-f", b"x", 0)
+    yield "write_file any mode", syntax.write_file("/f", b"x", 0o7777)
 
 
 def _snapshots() -> Iterator[Made]:
@@ -658,10 +658,10 @@ LONG = 20
 
 
 def _without_files(text: str) -> str:
-    """Name each file of commands/scripts in place of its text, which is reviewed there."""
+    """Name each file of shell/scripts in place of its text, which is reviewed there."""
     for file in FILES:
         content = file.read_text().strip()
-        text = text.replace(content, f"… {file.name}").replace(shell.quote(content)[1:-1], f"… {file.name}")
+        text = text.replace(content, f"… {file.name}").replace(syntax.quote(content)[1:-1], f"… {file.name}")
     return text
 
 

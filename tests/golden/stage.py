@@ -31,12 +31,12 @@ import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.cli import context, root
 from fleetrecover.cli.context import settings
-from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.facts import Hashes, Survey, WorkDir
 from fleetrecover.kubernetes.losses import Effect, Losses, summarize_losses
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.report.terminal import SafeConsole
+from fleetrecover.shell.restore import RestoreState, RestoreTool
 from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.util import parsing
 

@@ -15,7 +15,6 @@ import fleetrecover.snapshots.prune
 import fleetrecover.snapshots.save
 import fleetrecover.snapshots.schedule
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.commands.schedule import ScheduleStatus
 from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.facts import Survey
 from fleetrecover.flows.run_config import RunConfig as Config
@@ -23,6 +22,7 @@ from fleetrecover.lab.drill import DrillResult
 from fleetrecover.lab.fleet import HostStatus, LabStatus
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.schedule import ScheduleStatus
 from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, make_catalogue
 from fleetrecover.snapshots.prune import Pruning

@@ -10,7 +10,7 @@ import sys
 import pytest
 from rich.cells import cell_len
 
-from fleetrecover import commands
+from fleetrecover import shell
 from fleetrecover.cli.manpage import list_manual_entries
 from fleetrecover.cli.root import build_click_group
 from tests.golden.answers import answers_text
@@ -83,7 +83,7 @@ def test_output_has_the_same_text_with_and_without_colours(name: str) -> None:
 
 @pytest.mark.parametrize("module", MADE)
 def test_each_modules_scripts_match_their_golden_text(module: str) -> None:
-    same((TEXTS / f"{module}.sh").read_text(), module_text(module), f"commands/{module}.py")
+    same((TEXTS / f"{module}.sh").read_text(), module_text(module), f"shell/{module}.py")
 
 
 def test_parsed_responses_match_their_golden_text() -> None:
@@ -99,8 +99,8 @@ def test_every_function_that_makes_a_command_is_in_the_golden_texts() -> None:
     finally:
         sys.setprofile(None)
     missing = []
-    for found in pkgutil.iter_modules(commands.__path__):
-        module = importlib.import_module(f"{commands.__name__}.{found.name}")
+    for found in pkgutil.iter_modules(shell.__path__):
+        module = importlib.import_module(f"{shell.__name__}.{found.name}")
         classes = [each for each in vars(module).values() if inspect.isclass(each)]
         missing += [
             f"{found.name}.{each.__qualname__}"

@@ -5,12 +5,12 @@ import subprocess
 
 import pytest
 
-from fleetrecover.commands import pods, services
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.node_programs import PROGRAMS
-from fleetrecover.commands.shell import load_node_script
 from fleetrecover.model import Command
 from fleetrecover.remote.script import OPENING, build_batch_script
+from fleetrecover.shell import pods, services
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.node_programs import PROGRAMS
+from fleetrecover.shell.syntax import load_node_script
 from tests.golden.commands import FILES, MADE
 
 INTENDED = {
@@ -39,7 +39,7 @@ def scripts():
 
 
 def shortest_with_each_file():
-    """Yield the shortest script that has each file of commands/scripts. Most of the others repeat those files."""
+    """Yield the shortest script that has each file of shell/scripts. Most of the others repeat those files."""
     by_length = sorted(scripts(), key=lambda each: len(each[1]))
     for file in FILES:
         first_line = file.read_text().splitlines()[0]

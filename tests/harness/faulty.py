@@ -20,12 +20,12 @@ from typing import IO, Any
 from fleetrecover import limits, remote
 from fleetrecover.apply import driver, kubelets, lease, membership
 from fleetrecover.cli import root
-from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.errors import RemoteError
 from fleetrecover.lab import Lab
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote.connection import SshTransport
+from fleetrecover.shell.base import LOST_HOLD
 from tests.harness.shapes import SHAPES
 
 SURVIVOR = "etcd1"

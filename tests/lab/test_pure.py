@@ -16,7 +16,6 @@ from cryptography import x509
 from hypothesis import given, strategies as st
 
 from fleetrecover.cluster.certificates import parse_and_check_certificate
-from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.errors import InputError
 from fleetrecover.lab import (
     apt,
@@ -35,6 +34,7 @@ from fleetrecover.lab import (
     systemd,
 )
 from fleetrecover.lab.layout import LabState
+from fleetrecover.shell.evidence import CertificateBytes, CertificateFiles
 
 
 def lab_state(nodes: int = 3, **changes: object) -> LabState:

@@ -19,7 +19,7 @@ from tests.mutation.changes import changed_lines
 from tests.mutation.operators import name_of
 from tests.mutation.plugin import Runner
 
-PLACES = ("planning", "diagnosis", "survivor", "cluster", "etcd", "docker", "commands", "apply")
+PLACES = ("planning", "diagnosis", "survivor", "cluster", "etcd", "docker", "shell", "apply")
 
 
 def main() -> int:

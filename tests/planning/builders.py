@@ -9,8 +9,6 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import (
@@ -32,6 +30,8 @@ from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreInputs, RestorePlan
 from fleetrecover.planning.undo import planner as u
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import RestoreState, RestoreTool
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting, make_container, make_log
 from tests.fakes.recovery import RUN, all_steps, assert_whole, finish, planned
 from tests.fakes.surveys import container

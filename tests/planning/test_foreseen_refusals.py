@@ -6,14 +6,14 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.data_users import GUARD_FAILS
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import DataUser, Problem
 from fleetrecover.planning.guards import foreseen_refusal_finding
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo.planner import make_undo_plan
+from fleetrecover.shell.data_users import GUARD_FAILS
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes.recovery import RUN, finish
 from tests.fakes.undo import UndoFleet
 from tests.planning.builders import (

@@ -9,12 +9,12 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import UNDO
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed
 from fleetrecover.facts import Certificate
 from fleetrecover.model import KubernetesSettings
 from fleetrecover.planning.kubelets import with_api_servers_to_end
 from fleetrecover.planning.recovery.fingerprint import fingerprint
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes.transport import FakeTransport, failed
 from tests.planning.builders import (
     degraded_fleet,

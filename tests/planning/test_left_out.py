@@ -7,7 +7,6 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idle_unwritable_host
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.endings.run_advice import missing_hosts_advice
 from fleetrecover.errors import CommandFailed, Refused, Unreachable
@@ -17,6 +16,7 @@ from fleetrecover.next_steps import then_again
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.space import JOIN_MARGIN
+from fleetrecover.shell.paths import runs_root_for_absent_disk
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import status
 from tests.planning.builders import (

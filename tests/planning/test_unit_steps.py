@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts
 from fleetrecover.planning.units import Units, find_unblocked_units
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import node, status, survey
 from tests.planning.builders import AUTO_REMOVE_ETCD, FENCED_NAME, RECREATING_SUPERVISOR, RUNNING_ETCD, STOPPED_ETCD

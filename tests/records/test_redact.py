@@ -7,12 +7,12 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance_and_log
-from fleetrecover.commands.base import Action
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed
 from fleetrecover.model import Command
 from fleetrecover.records.journal import Journal
+from fleetrecover.shell.base import Action
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver
 from tests.fakes.silent import Silent

@@ -13,7 +13,6 @@ from fleetrecover.cli.manpage import list_manual_entries
 from fleetrecover.cli.root import build_click_group
 from fleetrecover.cli.subcommands.lab import lab_status_document
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.schedule import ScheduleStatus
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.verification import CheckResult, Verification
@@ -37,6 +36,7 @@ from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.checks import clusters_document
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.snapshots import prune_result_document, save_result_document, schedule_document
+from fleetrecover.shell.schedule import ScheduleStatus
 from fleetrecover.snapshots.save import SavedSnapshot
 from fleetrecover.snapshots.schedule import ScheduleRow
 from fleetrecover.steps import Fence

@@ -7,11 +7,11 @@ import pytest
 
 from fleetrecover import bounds
 from fleetrecover.bounds import OVERTIME
-from fleetrecover.commands.login_shell import SUDO, RootAccess, root_shell_via_engine
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, SudoHangs, TooMuch, Unreachable
 from fleetrecover.limits import KILL_GRACE, NO_SIGN, SILENCE
 from fleetrecover.model import Command, Result
 from fleetrecover.remote.conversation import Conversation
+from fleetrecover.shell.login_shell import SUDO, RootAccess, root_shell_via_engine
 
 HELLO = Command("hello", "echo hello", timeout=10)
 NONCE = b"@NONCE@"

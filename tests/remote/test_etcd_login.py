@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.model import EtcdSettings, Fleet, Host
 from fleetrecover.remote.etcd_login import LoginTransport, read_password
 from fleetrecover.runtime import KINDS, runtime_of
+from fleetrecover.shell.etcdctl import Etcdctl
 from tests.fakes.local import LocalTransport
 
 HOST = Host("n1", "127.0.0.1")

@@ -4,10 +4,10 @@ from collections.abc import Callable
 
 import pytest
 
-from fleetrecover.commands.login_shell import PLAIN, SUDO, LoginShell
 from fleetrecover.errors import LoginFailed, OddAnswer, Unreachable
 from fleetrecover.model import Command, EtcdSettings, Fleet, Host, Result, SshSettings
 from fleetrecover.remote.login_shell import LoginShells
+from fleetrecover.shell.login_shell import PLAIN, SUDO, LoginShell
 
 OFFER = b"nsenter=/usr/bin/nsenter\nimage=sha256:" + b"7" * 64 + b"\n"
 HOST = Host("etcd1", "10.0.0.1")

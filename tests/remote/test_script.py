@@ -13,10 +13,10 @@ import pytest
 from hypothesis import given, strategies as st
 
 from fleetrecover import limits
-from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.lab.system import list_all_pids
 from fleetrecover.model import Command
 from fleetrecover.remote.script import OPENING, Cutter, Script, build_batch_script, round_up_timeout
+from fleetrecover.shell.base import TIMED_OUT
 
 SHELLS = {name: path for name in ("dash", "bash", "busybox") if (path := shutil.which(name)) is not None}
 

@@ -20,7 +20,7 @@ BEGINNING = f"""
 import sys, threading
 from fleetrecover import limits
 limits.REDRAW = 3600  # drawn when we say so, never by the clock
-from fleetrecover.commands.paths import RunPaths
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.report.live import LiveView, show_live_view
 from fleetrecover.report.waits import Waits
 from fleetrecover.steps import AwaitQuorum, Fence, FenceTarget, build_stage

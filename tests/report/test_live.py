@@ -6,10 +6,10 @@ import re
 import pytest
 from rich.cells import cell_len
 
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.report import live
 from fleetrecover.report.live import render_frame
 from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import Fence, FenceTarget, Stage
 from fleetrecover.util.text import split_words
 from tests.report.screens import seen

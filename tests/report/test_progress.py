@@ -6,7 +6,6 @@ import re
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.model import Fleet, Host
@@ -16,6 +15,7 @@ from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.progress import StageProgress, find_stage_position
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import Waits
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import AwaitQuorum, RemoveMember, StageName, build_stage
 from tests.fakes.nodes import FakeFleet
 

@@ -12,14 +12,14 @@ from typing import IO, Any
 import pytest
 
 from fleetrecover import limits
-from fleetrecover.commands import probes
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import HostKeyProblem, LoginFailed, SudoFailed, Unreachable
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import PatientTransport, Waits
+from fleetrecover.shell import probes
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import AwaitQuorum, EnsureImage, Fence, FenceTarget, Promote
 from tests.fakes.transport import FakeTransport
 from tests.survey.test_memory import Conversing

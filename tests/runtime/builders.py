@@ -1,8 +1,8 @@
 """Rancher's single container, with its volume on this machine."""
 
-from fleetrecover.commands.rancher import HOME
 from fleetrecover.model import Host
 from fleetrecover.runtime.container_facts import read_etcd_containers
+from fleetrecover.shell.rancher import HOME
 from tests.fakes.local import LocalTransport
 
 K3S = "k3s/server/db/etcd"

@@ -4,10 +4,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.probes import list_data_dir
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.output import LogLevel, LogRecord, parse_last_records
 from fleetrecover.etcd.symptoms import parse_log_symptoms
@@ -15,6 +11,10 @@ from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import InstanceState, Runtime
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.codes import NAME_TAKEN, STILL_RUNNING
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.probes import list_data_dir
 
 RUN, OTHER = "r20270101T000000Z-0001", "r20270101T000000Z-0002"
 

@@ -9,12 +9,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from fleetrecover.commands import wal_dir
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
-from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import flush_path, join, quote, write_file
 from fleetrecover.docker.argv import build_docker_run_argv, parse_docker_run_argv
 from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.errors import Unsupported
@@ -24,6 +18,12 @@ from fleetrecover.runtime import Defined, InstanceState, Listed
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import with_facts_from_spec
+from fleetrecover.shell import wal_dir
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.codes import NAME_TAKEN, STILL_RUNNING
+from fleetrecover.shell.etcdctl import Etcdctl
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.syntax import flush_path, join, quote, write_file
 
 ROOT = "/opt/processes"
 _SHELL = f"""

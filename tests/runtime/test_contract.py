@@ -5,7 +5,6 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.commands.pod_scripts import DOCKER
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.config import flag_to_env_variable
 from fleetrecover.facts import Definition
@@ -16,6 +15,7 @@ from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.pod_manifest import ENGINE, spec_from_manifest
 from fleetrecover.runtime.static_pod import StaticPods
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.shell.pod_scripts import DOCKER
 from fleetrecover.systemd.unit import UnitSpec
 from tests.runtime import contract
 from tests.runtime.processes import Processes, process

@@ -9,8 +9,6 @@ import pytest
 import yaml
 
 from fleetrecover import bounds
-from fleetrecover.commands import pods
-from fleetrecover.commands.pod_scripts import CRIO, DOCKER
 from fleetrecover.errors import FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
@@ -19,6 +17,8 @@ from fleetrecover.lab.pods import render_etcd_manifest
 from fleetrecover.runtime.base import Listed
 from fleetrecover.runtime.pod_manifest import find_etcd_container, parse, render_manifest, spec_from_manifest
 from fleetrecover.runtime.static_pod import StaticPods
+from fleetrecover.shell import pods
+from fleetrecover.shell.pod_scripts import CRIO, DOCKER
 
 HOSTS = build_host_specs("10.0.0.0/24", 3, ["static-pod"] * 3)
 TEXT = render_etcd_manifest(HOSTS[1], HOSTS, "3.5.16", 1000)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fleetrecover.commands.rancher import HOME
+from fleetrecover.shell.rancher import HOME
 from tests.runtime.builders import K3S, found, inspected
 
 

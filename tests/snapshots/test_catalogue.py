@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.report.snapshots import print_catalogue
+from fleetrecover.shell.schedule import PREFIX
 from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import (
     Catalogue,

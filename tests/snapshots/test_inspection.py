@@ -13,19 +13,19 @@ from datetime import UTC, datetime
 import pytest
 
 from fleetrecover import bounds
-from fleetrecover.commands.packed import PackedDatabase, summarize_database
 from fleetrecover.errors import InputError
+from fleetrecover.shell.packed import PackedDatabase, summarize_database
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.catalogue import SnapshotState
 from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.store import HostStore, list_local_snapshots
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.reader import NodeReader
-from tests.commands.shells import EACH_SHELL, program
 from tests.etcd import cases
 from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision
 from tests.fakes.local import LocalTransport, Quiet
 from tests.fakes.surveys import node, survey
+from tests.shell.shells import EACH_SHELL, program
 from tests.snapshots.files import database_of, rke_zip, snapshot, zip_of
 
 SECRET = b"a secret value"

@@ -6,10 +6,10 @@ from unittest import mock
 
 import pytest
 
-from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.facts import DataDir, KeptData, Proof, RunDir
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.planning.space import JOIN_MARGIN
+from fleetrecover.shell.schedule import PREFIX
 from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.marks import (
     mark_snapshots_ahead_of_recovery,
@@ -20,9 +20,9 @@ from fleetrecover.snapshots.prune import plan_pruning
 from fleetrecover.snapshots.store import HostStore, StoreError
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.cache import ReadCache
-from tests.commands.shells import EACH_SHELL
 from tests.fakes.backups import DAY, HOUR, TOP, BackedUpCluster, stamp
 from tests.fakes.local import Quiet
+from tests.shell.shells import EACH_SHELL
 from tests.snapshots.files import snapshot_at
 
 

@@ -6,9 +6,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.model import Result
+from fleetrecover.shell.base import TIMED_OUT
 from fleetrecover.snapshots.catalogue import make_catalogue, select_snapshot, snapshot_finding
 from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.listing import list_snapshots, list_snapshots_at_path
@@ -126,7 +126,7 @@ def test_latest_does_not_pass_over_an_object_that_cannot_be_downloaded(survey, t
 
 @pytest.mark.parametrize(("limit", "listed", "cut"), [(3, ["b b", "c", "a"], ()), (2, ["b b", "c"], ("etcd1",))])
 def test_a_cut_listing_says_so_and_has_the_newest_files(survey, tmp_path, monkeypatch, limit, listed, cut):
-    monkeypatch.setattr("fleetrecover.commands.snapshots.MAX_FILES", limit)
+    monkeypatch.setattr("fleetrecover.shell.snapshots.MAX_FILES", limit)
     for at, name in enumerate(["a", "c", "b b"], 2):
         (tmp_path / "node" / name).write_bytes(snapshot_at(at))
         os.utime(tmp_path / "node" / name, (at, at))

@@ -14,8 +14,8 @@ import pytest
 from fleetrecover.cli.context import settings
 from fleetrecover.cli.subcommands import snapshot
 from fleetrecover.cluster.bumps import BUMP
-from fleetrecover.commands.schedule import PREFIX, LostRevisions, ScheduleStatus
 from fleetrecover.errors import Refused
+from fleetrecover.shell.schedule import PREFIX, LostRevisions, ScheduleStatus
 from fleetrecover.snapshots import prune as flow
 from fleetrecover.snapshots.catalogue import (
     Catalogue,

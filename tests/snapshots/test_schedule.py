@@ -8,17 +8,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover.commands.schedule import BUMP_STEP, CRON, SchedulePaths, install_schedule, remove_schedule
 from fleetrecover.facts import DataDir, Proof, Restored, RunDir, RunManifest
 from fleetrecover.flows.last_checks import query_missing_schedules
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
+from fleetrecover.shell.schedule import BUMP_STEP, CRON, SchedulePaths, install_schedule, remove_schedule
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery, mark_snapshots_ahead_of_restore
 from fleetrecover.snapshots.schedule import find_run_pausing_retention, query_schedule_statuses
-from tests.commands.shells import EACH_SHELL
 from tests.fakes import surveys
 from tests.fakes.backups import DAY, HOUR, TOP, BackedUpCluster, stamp
 from tests.fakes.bucket import SETTINGS, MemoryBucket
 from tests.fakes.local import Quiet
+from tests.shell.shells import EACH_SHELL
 from tests.snapshots.files import snapshot_at
 
 RELEASED = Path(__file__).with_name("schedule-0.8.0.sh").read_text()

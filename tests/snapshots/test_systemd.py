@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands.schedule import (
+from fleetrecover.shell.schedule import (
     CRON,
     LOOP,
     SYSTEMD,
@@ -20,7 +20,7 @@ from fleetrecover.commands.schedule import (
     read_schedule_status,
     remove_schedule,
 )
-from tests.commands.test_snapshots import Node
+from tests.shell.test_snapshots import Node
 from tests.snapshots.systemd import NotPossible, systemd
 
 

@@ -27,8 +27,8 @@ from hypothesis import (
     strategies as st,
 )
 
-from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused
+from fleetrecover.shell.schedule import PREFIX
 from tests.fakes.backups import CRON_ENTRY, DAY, HOUR, BackedUpCluster, stamp
 from tests.fakes.bucket import SETTINGS, MemoryBucket
 from tests.fakes.makers import Makers

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.commands.evidence import read_host_addresses
 from fleetrecover.model import Host, Result
+from fleetrecover.shell.evidence import read_host_addresses
 from fleetrecover.survey.addresses import discover_etcd_addresses
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import members, node, survey

@@ -10,22 +10,22 @@ import pytest
 from rich.console import Console
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.base import TIMED_OUT
-from fleetrecover.commands.containers import inspect_etcd_containers
-from fleetrecover.commands.data_users import GUARD_FAILS, find_data_users, parse_data_users, refuse_containers_on_data
-from fleetrecover.commands.shell import load_node_script
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import LoginFailed, TooMuch
 from fleetrecover.facts import Supervisor, SupervisorKind
 from fleetrecover.model import Command, EtcdSettings, Fleet, Host
 from fleetrecover.report.diagnosis import print_diagnosis
+from fleetrecover.shell.base import TIMED_OUT
+from fleetrecover.shell.containers import inspect_etcd_containers
+from fleetrecover.shell.data_users import GUARD_FAILS, find_data_users, parse_data_users, refuse_containers_on_data
+from fleetrecover.shell.syntax import load_node_script
 from fleetrecover.snapshots.advice import add_snapshot_finding
 from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState, make_catalogue
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.node import collect_data_users
 from fleetrecover.survey.reader import NodeReader
-from tests.commands.shells import EACH_SHELL, program, run
 from tests.fakes.transport import FakeTransport, failed, reply
+from tests.shell.shells import EACH_SHELL, program, run
 from tests.survey.builders import INSPECT, sound
 
 HOSTS = (Host("etcd1", "10.0.0.1"), Host("etcd2", "10.0.0.2"))

@@ -7,25 +7,25 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.versions import images_with_misleading_tags
-from fleetrecover.commands import causes, containers, restore, symptoms
-from fleetrecover.commands.etcdctl import NOT_ACCEPTING
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import LastWrite
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.planning.recovery.repair import has_panicked_on_lost_entries
+from fleetrecover.shell import causes, containers, restore, symptoms
+from fleetrecover.shell.etcdctl import NOT_ACCEPTING
 from fleetrecover.survey.causes import collect_failure_causes
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.systemd.unit import UnitSpec
 from fleetrecover.util.clock import utc_now_iso
-from tests.commands.shells import EACH_SHELL, program, run
 from tests.diagnosis.builders import container_with_flags
 from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import database, node, survey
 from tests.fakes.transport import FakeTransport, failed
+from tests.shell.shells import EACH_SHELL, program, run
 from tests.survey.builders import INSPECT, sound
 
 STARTED = "2026-01-01T00:00:00Z"

@@ -12,7 +12,6 @@ from fleetrecover import limits
 from fleetrecover.cluster.placement import closed_ports_between
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import should_read_from_backup
-from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError, RemoteError, Unreachable
 from fleetrecover.facts import (
     AWAITS_QUORUM,
@@ -26,6 +25,7 @@ from fleetrecover.facts import (
     RunManifest,
 )
 from fleetrecover.model import Fleet, Host
+from fleetrecover.shell.probes import WalFile
 from fleetrecover.survey import collect
 from fleetrecover.survey.cache import ReadCache, SurveyHooks
 from fleetrecover.survey.collect import (
@@ -238,8 +238,8 @@ def test_rereads_are_limited_during_endless_elections() -> None:
 
 def test_wal_segments_are_fetched_one_at_a_time() -> None:
     """A node's whole log at once would be as much memory as the node likes."""
-    from fleetrecover.commands.probes import WalFile
     from fleetrecover.model import Command, Host, Result
+    from fleetrecover.shell.probes import WalFile
     from fleetrecover.survey.reader import NodeReader
     from fleetrecover.survey.wal import read_remote_log
     from tests.etcd.writers import WalWriter, put

@@ -8,8 +8,6 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.history import StoredKey
-from fleetrecover.commands.shell import printf
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
 from fleetrecover.diagnosis.verification import describe_unique_writes
@@ -18,6 +16,8 @@ from fleetrecover.errors import FormatError, TooMuch
 from fleetrecover.facts import Hashes, KeyComparison
 from fleetrecover.model import Result
 from fleetrecover.report.data_loss import describe_data_loss
+from fleetrecover.shell.history import StoredKey
+from fleetrecover.shell.syntax import printf
 from fleetrecover.survey.contents import compare_keys
 from fleetrecover.survey.live import RunningMember
 from tests.fakes import history

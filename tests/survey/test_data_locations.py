@@ -12,8 +12,6 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands import probes
-from fleetrecover.commands.probes import DataListing
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Refused, Unsupported
 from fleetrecover.etcd.config_file import MOST_BYTES
@@ -22,10 +20,11 @@ from fleetrecover.flows.run_config import read_run_config
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.runtime.container_facts import parse_container_facts
+from fleetrecover.shell import probes
+from fleetrecover.shell.probes import DataListing
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.node import infer_data_and_wal_dirs
 from tests.cli.builders import SNAPSHOTS
-from tests.commands.shells import EACH_SHELL
 from tests.etcd.writers import WalWriter, put
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
@@ -33,6 +32,7 @@ from tests.fakes.transport import Answer, FakeTransport, Reply, failed
 from tests.golden.fleets import lost, serving, wiped_last
 from tests.golden.stage import Situation, say
 from tests.planning.builders import with_container, with_node
+from tests.shell.shells import EACH_SHELL
 from tests.survey.builders import sound
 
 

@@ -4,9 +4,9 @@ import os
 
 import pytest
 
-from fleetrecover.commands.probes import WalFile
 from fleetrecover.etcd import bbolt
 from fleetrecover.model import Host
+from fleetrecover.shell.probes import WalFile
 from fleetrecover.survey.reader import HEAD, NodeReader, make_remote_page_reader, read_remote_db
 from tests.etcd.fuzz import reader as in_memory
 from tests.etcd.writers import etcd_db

@@ -10,9 +10,9 @@ import pytest
 from fleetrecover.errors import FormatError
 from fleetrecover.survey.download import download_file
 from fleetrecover.survey.reader import NodeReader
-from tests.commands.shells import EACH_SHELL
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node
+from tests.shell.shells import EACH_SHELL
 
 TEXT = b"a database page" * 300_000
 

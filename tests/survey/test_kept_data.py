@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.lineage import compare_backups_with_cluster
-from fleetrecover.commands.history import StoredKey
 from fleetrecover.errors import FleetRecoverError, OddAnswer, Refused
 from fleetrecover.etcd.history import encode_key_value_row
 from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.planning.undo.clean import AcceptedLoss, refuse_unaccepted_loss
+from fleetrecover.shell.history import StoredKey
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.live import RunningMember
 from tests.etcd.writers import DbWriter, revision

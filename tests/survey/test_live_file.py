@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.pages import read_meta
 from fleetrecover.model import Host
+from fleetrecover.shell.probes import WalFile
 from fleetrecover.survey.live_file import read_member_db
 from fleetrecover.survey.reader import NodeReader
 from tests.fakes.surveys import status

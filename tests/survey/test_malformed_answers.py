@@ -6,12 +6,12 @@ import pytest
 
 from fleetrecover.apply.lease import LeaseHolder, NodeLease
 from fleetrecover.cluster.runs import run_paths
-from fleetrecover.commands import actions
-from fleetrecover.commands.probes import read_machine_identity
 from fleetrecover.errors import FormatError, OddAnswer, RemoteError, TooMuch, Undetermined
 from fleetrecover.facts import NodeFacts
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote import fan_out, probe_hosts
+from fleetrecover.shell import actions
+from fleetrecover.shell.probes import read_machine_identity
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.survey.collect import take_survey

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from fleetrecover.bounds import MIB
-from fleetrecover.commands.probes import WalFile
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.remote.bulk import ProcessWire
 from fleetrecover.remote.conversation import Conversation
+from fleetrecover.shell.probes import WalFile
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from tests.etcd.writers import WalWriter, put

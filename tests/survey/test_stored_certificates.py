@@ -6,11 +6,11 @@ from datetime import UTC, datetime
 import pytest
 
 from fleetrecover.cluster.certificates import parse_and_check_certificate
-from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import FormatError
 from fleetrecover.lab.pki import NOT_AFTER, Authority
 from fleetrecover.planning.certificates import _choose_private_key_owner
+from fleetrecover.shell.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.survey.prerequisites import _may_be_copied, _public_key_digest
 from fleetrecover.survey.rke_state import _describe_certificate_problem, _extract_state_json
 from tests.fakes.surveys import node, survey

@@ -12,23 +12,23 @@ from fleetrecover.checks.base import Observed
 from fleetrecover.checks.table import run_all_checks
 from fleetrecover.cluster.obstacles import has_run_without_mount
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands import containers, probes
-from fleetrecover.commands.base import NO_PROGRAM, TIMED_OUT
-from fleetrecover.commands.distributions import probe_server_readiness
-from fleetrecover.commands.node_programs import Need
-from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.unknown import missing_host_program_findings
 from fleetrecover.endings.conclusion import conclude_from_diagnosis
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, Problem
 from fleetrecover.model import Fleet, Host, Result
+from fleetrecover.shell import containers, probes
+from fleetrecover.shell.base import NO_PROGRAM, TIMED_OUT
+from fleetrecover.shell.distributions import probe_server_readiness
+from fleetrecover.shell.node_programs import Need
+from fleetrecover.shell.paths import runs_root_for_absent_disk
 from fleetrecover.survey.collect import take_survey
-from tests.commands.shells import EACH_SHELL, program, run
 from tests.etcd.writers import DbWriter
 from tests.fakes.local import LocalTransport
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.transport import FakeTransport, failed
+from tests.shell.shells import EACH_SHELL, program, run
 from tests.survey.builders import sound
 
 HOST = Host("etcd1", "10.0.0.1")

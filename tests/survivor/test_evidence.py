@@ -13,12 +13,12 @@ from cryptography.x509.oid import NameOID
 
 from fleetrecover.cluster.certificates import parse_and_check_certificate
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands import evidence
-from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import LastWrite, PeerPort
 from fleetrecover.model import Result
+from fleetrecover.shell import evidence
+from fleetrecover.shell.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.survivor.evidence import may_be_electing
 from fleetrecover.survivor.loss import find_last_seen_alive

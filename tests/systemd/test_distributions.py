@@ -7,15 +7,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover.commands import distributions, services
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.runtime import Listed
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.shell import distributions, services
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.survey.reader import NodeReader
-from tests.commands.shells import EACH_SHELL, program, run
+from tests.shell.shells import EACH_SHELL, program, run
 from tests.systemd.test_settings import found, part
 
 HOME = "/var/lib/rancher/k3s/server/db/etcd"

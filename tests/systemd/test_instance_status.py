@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.commands import services
-from tests.commands.shells import EACH_SHELL, program, run
+from fleetrecover.shell import services
+from tests.shell.shells import EACH_SHELL, program, run
 
 OWN, LENT = "etcd.service", "etcd.service+7"
 

@@ -9,18 +9,18 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.commands import actions, services
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import Container, NodeFacts
 from fleetrecover.lab import kubespray, layout
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.runtime import Listed, systemd_facts
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.shell import actions, services
+from fleetrecover.shell.base import Probe
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.survey.other_clusters import read_cluster_identities
 from fleetrecover.systemd import settings
-from tests.commands.shells import program, run
+from tests.shell.shells import program, run
 
 HOSTS = layout.build_host_specs("10.0.0.0/24", 3, ("systemd",) * 3)
 DEBIAN = (

@@ -11,13 +11,13 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import bounds
-from fleetrecover.commands import probes, seed, snapshots
-from fleetrecover.commands.base import TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, Refused, Unreachable
 from fleetrecover.etcd import wal
 from fleetrecover.etcd.membership import MAX_STORE, parse_v2_store_members
 from fleetrecover.etcd.wal import Needed
 from fleetrecover.model import Host, Result
+from fleetrecover.shell import probes, seed, snapshots
+from fleetrecover.shell.base import TIMED_OUT, Probe
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import check_log_size
 from fleetrecover.util import parsing

@@ -5,7 +5,6 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from functools import cache
 from typing import Any, cast
 
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
@@ -26,6 +25,7 @@ from fleetrecover.facts import (
     mark_permanent_containers,
 )
 from fleetrecover.model import Host as Address
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes.nodes import DATA, address, make_container
 from tests.worlds.disks import Disk, member_name
 

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.members import host_of_url
-from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.etcd.membership import compute_cluster_id, compute_member_id
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, KeptData, Role, Survey
 from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreInputs
+from fleetrecover.shell.restore import RestoreState, RestoreTool
 from tests.worlds.disks import ADD, WRITE, Disk, Entry
 from tests.worlds.hosts import Host
 from tests.worlds.world import World

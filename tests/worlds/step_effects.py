@@ -1,6 +1,6 @@
 """The effects of each plan step on mock hosts. The real `recover` and `undo` flows run unchanged on top of this driver.
 
-Each effect checks the current state first, as the scripts in `commands/actions.py` do. An interruption, a failure or a
+Each effect checks the current state first, as the scripts in `shell/actions.py` do. An interruption, a failure or a
 power cut can occur between any two effects.
 """
 

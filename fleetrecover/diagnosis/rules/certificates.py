@@ -5,7 +5,6 @@ from collections.abc import Collection, Iterator
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import addresses_of, peer_addresses, quorum
-from fleetrecover.commands.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBELET_CONFIG
 from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, node_permission_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.installers import rke_rebuild_advice
@@ -14,6 +13,7 @@ from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.next_steps import NextStep, then_again
 from fleetrecover.runtime import manual
+from fleetrecover.shell.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBELET_CONFIG
 from fleetrecover.util.timestamps import format_utc_timestamp, parse_iso_timestamp
 
 BAD_FILE = FindingType(

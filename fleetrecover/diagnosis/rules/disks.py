@@ -10,14 +10,14 @@ from dataclasses import replace
 
 from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.commands.data_users import GUARD_FAILS
-from fleetrecover.commands.space import kib_with_margin
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import AbsentDisk, DataDir, DataUser, NodeFacts, Survey
 from fleetrecover.language import N_, _
 from fleetrecover.next_steps import then_again
 from fleetrecover.runtime import manual, runtime_of
+from fleetrecover.shell.data_users import GUARD_FAILS
+from fleetrecover.shell.space import kib_with_margin
 from fleetrecover.util.timestamps import format_utc_timestamp
 
 DISK_GIVEN_UP = FindingType(

@@ -7,7 +7,6 @@ from fleetrecover.cluster.distributions import needs_kubeadm_join
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_blocked_by_full_disk, is_data_dir_read_only
 from fleetrecover.cluster.symptoms import DEFAULT_QUOTA, NOSPACE, has_lost_address
-from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild_findings
@@ -36,6 +35,7 @@ from fleetrecover.diagnosis.suggestions import OnHost, Rerun, then_recover
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _
 from fleetrecover.next_steps import then_again
+from fleetrecover.shell.syntax import quote
 
 CLOCK_WARNING = 1.0
 CLOCK_ERROR = 30.0

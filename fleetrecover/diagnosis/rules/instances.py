@@ -25,7 +25,6 @@ from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import is_left_by_idle_restore, list_runs
 from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
-from fleetrecover.commands.shell import join, quote
 from fleetrecover.diagnosis.advice import format_copy_data_out_line, missing_instance_advice, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, finding_type_of
 from fleetrecover.diagnosis.result import RETURNED
@@ -60,6 +59,7 @@ from fleetrecover.runtime import (
     runtime_of,
     uses_systemd_unit,
 )
+from fleetrecover.shell.syntax import join, quote
 
 
 def _explains_lack_of_access(survey: Survey, lack: Finding, other: Finding) -> bool:

@@ -12,7 +12,6 @@ from fleetrecover.cluster.obstacles import (
     peer_certificate,
     trusts_other_ca,
 )
-from fleetrecover.commands.causes import KUBEADM_FILES
 from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, pull_image_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA, WRONG_NAMES, certificate_validity_findings
@@ -21,6 +20,7 @@ from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.next_steps import NextStep
 from fleetrecover.runtime import manual, runtime_of
+from fleetrecover.shell.causes import KUBEADM_FILES
 
 PATHS_MISSING = FindingType(
     "path-missing",

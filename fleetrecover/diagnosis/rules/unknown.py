@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.symptoms import LOG_UNKNOWN
-from fleetrecover.commands.node_programs import PROGRAMS, Need
 from fleetrecover.diagnosis.advice import format_ssh_lines, format_stop_etcd_line
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.disks import build_disk_finding, given_up_disk_findings, group_nodes_by_absent_disk
@@ -13,6 +12,7 @@ from fleetrecover.errors import MissingProgram
 from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.runtime import manual, runtime_name_of
+from fleetrecover.shell.node_programs import PROGRAMS, Need
 
 HOST_LACKS_PROGRAM = FindingType(
     MissingProgram.kind, Severity.ERROR, "{problem}", check="programs", degrades=False, lacks_access=True

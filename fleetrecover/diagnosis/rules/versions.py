@@ -35,7 +35,6 @@ from fleetrecover.cluster.versions import (
     newest_data_version,
     oldest_running_version,
 )
-from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.advice import format_peer_url_update_line, format_ssh_line, is_rke
 from fleetrecover.diagnosis.data_advice import restore_database_advice, save_and_restore_advice
 from fleetrecover.diagnosis.finding import (
@@ -52,6 +51,7 @@ from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
 from fleetrecover.language.message import Message
 from fleetrecover.runtime import manual, runtime_of
+from fleetrecover.shell.syntax import quote
 from fleetrecover.util.text import format_version, parse_version_numbers
 
 FIRST = (3, 5)

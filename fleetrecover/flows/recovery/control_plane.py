@@ -4,10 +4,10 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field, replace
 
 from fleetrecover.apply.driver import Driver
-from fleetrecover.commands.kubernetes import Delayed, read_delayed_components
 from fleetrecover.facts import Survey
 from fleetrecover.planning.plan import Plan
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell.kubernetes import Delayed, read_delayed_components
 from fleetrecover.steps import Stage, StartDelayed
 
 

@@ -33,7 +33,6 @@ from fleetrecover.cluster.leaders import (
 from fleetrecover.cluster.obstacles import give_up_absent_disks
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands import probes
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import check_api_servers
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -78,6 +77,7 @@ from fleetrecover.planning.recovery.methods.routes import database_and_wal_bytes
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.restore.new_hosts import data_and_wal_dirs_by_host
 from fleetrecover.records.journal import read_events, read_highest_journaled_revision, state_directory
+from fleetrecover.shell import probes
 from fleetrecover.snapshots import advice
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.fuller import probe_snapshots_ahead

@@ -20,9 +20,6 @@ from fleetrecover.apply.isolated_access import etcdctl_for_isolated, launch_isol
 from fleetrecover.apply.isolation import await_revision_and_hash
 from fleetrecover.cluster.instances import own_container_in_fleet, own_instance_name
 from fleetrecover.cluster.runs import run_paths
-from fleetrecover.commands import actions, probes
-from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
-from fleetrecover.commands.trial import TRIAL_PREFIX, copy_for_trial
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.errors import FleetRecoverError, Refused, RemoteError
 from fleetrecover.etcd.wal import build_commit_advance_record
@@ -31,6 +28,9 @@ from fleetrecover.flows.session import Environment, RunHandle, lock_nodes, open_
 from fleetrecover.language import _
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import fan_out
+from fleetrecover.shell import actions, probes
+from fleetrecover.shell.paths import DEFAULT_DATA, RunPaths
+from fleetrecover.shell.trial import TRIAL_PREFIX, copy_for_trial
 from fleetrecover.survey.wal import read_remote_log
 
 

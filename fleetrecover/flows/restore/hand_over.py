@@ -18,7 +18,6 @@ from typing import IO
 
 from fleetrecover import bounds
 from fleetrecover.cluster.members import addresses_of
-from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.installers import rke_restore_advice
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.errors import InputError, Refused
@@ -29,6 +28,7 @@ from fleetrecover.language import _
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.records.journal import create_cluster_directory, state_directory
 from fleetrecover.runtime import manual
+from fleetrecover.shell.syntax import quote
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments, strip_archive_suffix, write_snapshot_zip
 from fleetrecover.snapshots.transfer import Obtained
 from fleetrecover.survey.rke_state import RkeSource, rke_source_from_state_file

@@ -20,9 +20,6 @@ from fleetrecover.cluster.obstacles import cannot_run_etcd
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import find_open_run, run_paths
 from fleetrecover.cluster.supervisors import dependent_names_of
-from fleetrecover.commands.kubernetes import EncryptionKeys, read_encryption_key_names
-from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.restore import RestoreState, RestoreTool, read_restore_progress
 from fleetrecover.diagnosis.advice import pull_image_advice, refuse_missing_permissions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
@@ -60,6 +57,9 @@ from fleetrecover.planning.restore.preflight import build_missing_etcdutl_error,
 from fleetrecover.records.journal import read_highest_journaled_revision
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of, uses_systemd_unit
+from fleetrecover.shell.kubernetes import EncryptionKeys, read_encryption_key_names
+from fleetrecover.shell.paths import DEFAULT_DATA
+from fleetrecover.shell.restore import RestoreState, RestoreTool, read_restore_progress
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.catalogue import SnapshotState, date_by_name, has_time_of_day
 from fleetrecover.snapshots.finder import SnapshotFinder

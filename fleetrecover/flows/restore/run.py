@@ -16,8 +16,6 @@ from fleetrecover.apply.unreachable_hosts import DeadMemberResponds
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import run_paths
-from fleetrecover.commands import probes, snapshots as commands
-from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.installers import lacks_kubernetes
@@ -76,6 +74,8 @@ from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.units import TOUCHING
 from fleetrecover.records.results import RunResult, StepResult
+from fleetrecover.shell import probes, snapshots as commands
+from fleetrecover.shell.restore import read_restore_progress
 from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_restore
 from fleetrecover.survey.collect import take_survey

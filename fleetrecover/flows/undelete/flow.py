@@ -25,7 +25,6 @@ from fleetrecover.apply.undelete import (
 )
 from fleetrecover.cluster.distributions import lacks_etcd_binaries
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands.kubernetes import EncryptionKeys, read_encryption_key_names
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import CheckFailed, Refused
@@ -66,6 +65,7 @@ from fleetrecover.language import _, format_text, join_text, pluralize
 from fleetrecover.model import Host
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.kubernetes import EncryptionKeys, read_encryption_key_names
 from fleetrecover.snapshots.kubernetes import parse_encryption_key_name
 from fleetrecover.snapshots.transfer import Progress, ignore_progress
 from fleetrecover.survey.collect import take_survey

@@ -6,7 +6,6 @@ It can miss other keys of the same deletion, and changes that were made just bef
 from collections.abc import Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 
-from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
@@ -30,6 +29,7 @@ from fleetrecover.history.undelete.rules import Obstacle, RunningCluster
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.objects import NAMESPACES, ObjectName, object_name_of
 from fleetrecover.language import _, join_text
+from fleetrecover.shell.history import split_into_txn_batches
 from fleetrecover.util.moments import Moment
 
 FROM_A_SNAPSHOT = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")

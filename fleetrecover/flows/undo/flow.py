@@ -14,7 +14,6 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import UNDO
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.runs import find_run_id_on_nodes, run_by_id, run_paths
-from fleetrecover.commands.restore import RestoreState, read_restore_progress
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.diagnosis.rules.reachability import Again
@@ -67,6 +66,7 @@ from fleetrecover.records.documents import checks_document, stages_document
 from fleetrecover.records.journal import find_original_run, list_continuation_runs
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import probe_hosts
+from fleetrecover.shell.restore import RestoreState, read_restore_progress
 from fleetrecover.snapshots.marks import release_marks_of_undone_restore
 from fleetrecover.steps import StageName
 from fleetrecover.survey.collect import take_survey

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Mapping
 
-from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.history import helm
 from fleetrecover.history.helm import split_helm_record_key
@@ -10,6 +9,7 @@ from fleetrecover.history.undelete.rules import Obstacle, RunningCluster
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.objects import object_name_of
 from fleetrecover.language import _
+from fleetrecover.shell.history import split_into_txn_batches
 
 
 def find_inconsistent_helm_records(

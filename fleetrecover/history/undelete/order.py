@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Mapping, Sequence
 from enum import IntEnum, auto
 
-from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.objects import CLAIMS, DEFINITIONS, NAMESPACES, VOLUMES, ObjectMetadata
+from fleetrecover.shell.history import split_into_txn_batches
 
 _RUNNING = (*objects.WORKLOADS, "replicasets", "pods")
 

@@ -5,7 +5,6 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 
 from fleetrecover import bounds
-from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
@@ -49,6 +48,7 @@ from fleetrecover.kubernetes.live_fields import preserve_live_values
 from fleetrecover.kubernetes.losses import Effect, Losses, summarize_losses
 from fleetrecover.kubernetes.objects import CLAIMS, NAMESPACES, VOLUMES, ObjectMetadata, ObjectName, object_name_of
 from fleetrecover.language import _, join_text, ngettext
+from fleetrecover.shell.history import split_into_txn_batches
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.commands.shell import quote
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible.files import is_vault_encrypted
 from fleetrecover.inventory.ansible.groups import Groups
@@ -29,6 +28,7 @@ from fleetrecover.inventory.draft import (
 )
 from fleetrecover.inventory.spelling import VERY_NEAR, find_closest_word, likely_typo_notes
 from fleetrecover.language import _, format_text, join_text
+from fleetrecover.shell.syntax import quote
 from fleetrecover.util.text import split_words
 
 GROUP = "etcd"

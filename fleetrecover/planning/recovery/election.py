@@ -7,12 +7,12 @@ from urllib.parse import urlsplit
 from fleetrecover.cluster.instances import certificate_paths_on_host, own_container_in_fleet
 from fleetrecover.cluster.members import members_of_configuration, quorum, voting_members
 from fleetrecover.cluster.versions import data_version_of_node
-from fleetrecover.commands.election import ElectionCandidate
-from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.membership import compute_cluster_id, compute_member_id
 from fleetrecover.etcd.messages import ANY_TERM
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.shell.election import ElectionCandidate
+from fleetrecover.shell.evidence import CertificateFiles
 
 HOST_NETWORKS = ("", "host")
 """Networks in which the host can see its etcd's connections."""

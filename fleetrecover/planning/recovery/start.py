@@ -7,7 +7,6 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import can_elect_leader
 from fleetrecover.cluster.supervisors import clients_to_restart
 from fleetrecover.cluster.symptoms import raised_alarm_kinds
-from fleetrecover.commands.kubernetes import COMPONENTS
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor
@@ -21,6 +20,7 @@ from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.recovery.election import build_election_candidate, find_most_up_to_date_node
 from fleetrecover.planning.run_record import plan_open_run
 from fleetrecover.runtime import manual_commands_of
+from fleetrecover.shell.kubernetes import COMPONENTS
 from fleetrecover.steps import (
     AwaitApiServer,
     AwaitQuorum,

@@ -21,7 +21,6 @@ from fleetrecover.cluster.interrupted import mark_run_withdrawn
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun, Run, can_undo, find_open_run, run_by_id
 from fleetrecover.cluster.supervisors import is_recreated_by_unit
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.language import _, join_text
@@ -43,6 +42,7 @@ from fleetrecover.planning.restore.preflight import (
 )
 from fleetrecover.planning.restore.stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.restore import RestoreState
 from fleetrecover.steps import (
     BackUpData,
     Fence,

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from fleetrecover.cluster.histories import find_nodes_ahead_of_cluster
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.versions import is_supported
-from fleetrecover.commands.restore import RestoreTool
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding
 from fleetrecover.diagnosis.rules.members import access_denied_finding, leader_without_reads_finding
 from fleetrecover.diagnosis.rules.reachability import unaccounted_voters_finding, unresponsive_finding
@@ -18,6 +17,7 @@ from fleetrecover.facts import Survey
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 from fleetrecover.planning.restore.inputs import RestoreInputs, has_restore_moved_data, is_from_other_cluster
 from fleetrecover.runtime import manual, uses_systemd_unit
+from fleetrecover.shell.restore import RestoreTool
 from fleetrecover.survivor.accounting import find_unaccounted_voters, find_unqueried_quorum
 from fleetrecover.util.text import parse_version_numbers
 

@@ -12,8 +12,6 @@ from fleetrecover.cluster.instances import (
 )
 from fleetrecover.cluster.obstacles import exclude_supplied_paths
 from fleetrecover.cluster.supervisors import units_starting_etcd
-from fleetrecover.commands.packed import PackedDatabase
-from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.facts import RESTORE, Definition, NodeFacts, Role
 from fleetrecover.language import _
 from fleetrecover.planning.certificates import with_certificates_stage
@@ -42,6 +40,8 @@ from fleetrecover.planning.stop_order import stop_leader_last_stages
 from fleetrecover.planning.undo.cancel import plan_cancel_idle_undos
 from fleetrecover.planning.units import build_fence_targets, unit_planner_for
 from fleetrecover.runtime import manual
+from fleetrecover.shell.packed import PackedDatabase
+from fleetrecover.shell.restore import RestoredIdentity
 from fleetrecover.steps import (
     AwaitQuorum,
     BeginStop,

@@ -4,10 +4,10 @@ from fleetrecover.cluster.interrupted import list_idle_undos
 from fleetrecover.cluster.obstacles import cannot_write_run_files
 from fleetrecover.cluster.runs import Run, run_paths
 from fleetrecover.cluster.supervisors import dependent_names_of
-from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import RESTORE, NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.runtime import runtime_name_of
+from fleetrecover.shell.paths import DEFAULT_DATA
 from fleetrecover.steps import ROLLING, CancelUndo, Stage, StageName, build_stage
 
 

@@ -22,8 +22,6 @@ from fleetrecover.cluster.supervisors import (
     is_recreated_by_unit,
     units_starting_etcd,
 )
-from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, run_id_of_backup_name
@@ -52,6 +50,8 @@ from fleetrecover.planning.undo.safety import (
 from fleetrecover.planning.undo.start_order import StartOrder, decide_start_order
 from fleetrecover.planning.units import Units, build_fence_targets
 from fleetrecover.runtime import recreates_container
+from fleetrecover.shell.paths import RunPaths
+from fleetrecover.shell.restore import RestoreState
 from fleetrecover.steps import (
     ROLLING,
     BeginUndo,

@@ -20,7 +20,6 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import find_open_run, run_by_id
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import restore_own_database_advice
 from fleetrecover.diagnosis.data_advice import lost_survivor_advice
 from fleetrecover.diagnosis.rules.instances import auto_remove_findings
@@ -28,6 +27,7 @@ from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESTORE, KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.language import _, join_text, ngettext
+from fleetrecover.shell.restore import RestoreState
 
 _NO_AGREED_BACKUP = _(
     "no backup is known to have every write of the old cluster. `fleetrecover snapshot list` shows what else can be restored"

@@ -13,11 +13,11 @@ from cryptography.x509.oid import NameOID
 
 from fleetrecover.cluster.certificates import parse_and_check_certificate
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.hosts import host_findings
 from fleetrecover.facts import Certificate, Problem, Survey
+from fleetrecover.shell.evidence import CertificateBytes, CertificateFiles
 from tests.fakes import surveys
 from tests.worlds.builders import (
     product,  # noqa: F401 - pytest finds the fixture by its name

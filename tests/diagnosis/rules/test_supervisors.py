@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.supervisors import find_supervised_instances, first_supervisor_of, units_running_etcd_directly
-from fleetrecover.commands.supervisors import MARK, find_supervisors
 from fleetrecover.diagnosis.advice import format_ssh_line, runtime_down_advice
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.rules.supervisors import stop_supervisor_finding, supervisor_findings
 from fleetrecover.facts import ROLE_LABEL, Problem, Supervisor, SupervisorKind
 from fleetrecover.model import Result
 from fleetrecover.runtime import find_commands_for_container, find_container_managers, reenable_cron_lines_command
+from fleetrecover.shell.supervisors import MARK, find_supervisors
 from tests.fakes.surveys import container, node, status, survey
 
 UNIT = """units

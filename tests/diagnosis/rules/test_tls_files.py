@@ -10,8 +10,6 @@ import pytest
 
 from fleetrecover.cluster.certificates import list_tls_file_faults, parse_and_check_certificate
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands import evidence, probes
-from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.errors import Refused
@@ -19,6 +17,8 @@ from fleetrecover.facts import Certificate, FileFault, Survey
 from fleetrecover.flows.recovery.observe import refuse_blocked_diagnosis
 from fleetrecover.model import Result
 from fleetrecover.planning.recovery.planner import make_plan
+from fleetrecover.shell import evidence, probes
+from fleetrecover.shell.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.steps import StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log
 
@@ -214,7 +214,7 @@ def _plan(survey: Survey) -> tuple[object, ...]:
 
 @pytest.mark.parametrize(("restarting", "verb"), [("true", "restart"), ("false", "start")])
 def test_a_container_in_dockers_back_off_is_restarted_at_once(tmp_path: Path, restarting: str, verb: str) -> None:
-    from fleetrecover.commands.containers import start_original_container
+    from fleetrecover.shell.containers import start_original_container
 
     log = tmp_path / "log"
     fake = tmp_path / "docker"

@@ -6,7 +6,6 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
@@ -17,6 +16,7 @@ from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Role, Supervisor, SupervisorKind
 from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.recovery.planner import make_plan
+from fleetrecover.shell.paths import RunPaths
 from tests.diagnosis.builders import CRON_SUPERVISOR
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet

@@ -11,7 +11,6 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.kubernetes import COMPONENTS, Delayed
 from fleetrecover.diagnosis.kubernetes import check_api_servers, delayed_components_advice
 from fleetrecover.facts import Certificate
 from fleetrecover.flows.last_checks import await_and_check_kubernetes
@@ -19,6 +18,7 @@ from fleetrecover.flows.recovery.control_plane import ControlPlaneStarter
 from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.model import KubernetesSettings
 from fleetrecover.planning.recovery.fingerprint import fingerprint
+from fleetrecover.shell.kubernetes import COMPONENTS, Delayed
 from fleetrecover.survey.kubernetes import query_control_plane
 from tests.fakes.transport import FakeTransport, failed
 from tests.planning.builders import (

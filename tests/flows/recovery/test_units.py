@@ -12,12 +12,12 @@ from fleetrecover import steps as s
 from fleetrecover.apply import start, undo as apply_undo
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
 from fleetrecover.flows import session
 from fleetrecover.flows.recovery import flow, observe, run as recover_run, single_step
 from fleetrecover.records.journal import Journal
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver, undo_driver
 from tests.fakes.nodes import FakeFleet, Unit

@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
 from fleetrecover.facts import RESTORE, EtcdStatus, Problem, RunDir, RunManifest
 from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions, RestorePlanner
+from fleetrecover.shell.restore import RestoreState
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
 from tests.fakes.restore import DEPENDENTS, broken

@@ -9,7 +9,6 @@ import pytest
 
 from fleetrecover.cluster.lineage import ForkPoint
 from fleetrecover.cluster.replica import DataLoss
-from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd.requests import Grants
 from fleetrecover.etcd.salvage import LogFiles, read_unbroken_log
 from fleetrecover.flows import lost_writes
@@ -27,6 +26,7 @@ from fleetrecover.history.undelete.lost_writes import (
     undelete_from_backup_advice,
     with_later_deletions_applied,
 )
+from fleetrecover.shell.history import StoredKey
 from tests.etcd.writers import bytes_field, cluster, put, varint_field
 from tests.fakes.history import Story
 from tests.fakes.surveys import node, status, survey

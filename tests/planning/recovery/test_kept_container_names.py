@@ -2,8 +2,8 @@
 
 import pytest
 
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.planning.units import build_fence_targets
+from fleetrecover.shell.paths import RunPaths
 from tests.fakes.surveys import container, node
 
 PATHS = RunPaths.from_data_dir(None, "r2")

@@ -8,7 +8,6 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.commands.restore import RestoreTool
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
@@ -17,6 +16,7 @@ from fleetrecover.facts import RESTORE, ROLE_LABEL, RUN_LABEL, Container, EtcdSt
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import has_restore_moved_data, is_from_other_cluster
 from fleetrecover.planning.space import SPACE_MARGIN
+from fleetrecover.shell.restore import RestoreTool
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
 from tests.planning.builders import (

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover.cluster.runs import run_by_id
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.planning.restore import members, planner
 from fleetrecover.planning.restore.inputs import is_restore_binding
+from fleetrecover.shell.restore import RestoreState
 from tests.cluster.builders import reset_run_dir
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet

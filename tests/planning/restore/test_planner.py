@@ -11,8 +11,6 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.kubernetes import EncryptionKeys
-from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
 from fleetrecover.docker.argv import parse_docker_run_argv
@@ -26,6 +24,8 @@ from fleetrecover.planning.recovery import election
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import RestorePlan, is_from_other_cluster
 from fleetrecover.runtime.containers import Containers
+from fleetrecover.shell.kubernetes import EncryptionKeys
+from fleetrecover.shell.restore import RestoreState, RestoreTool
 from fleetrecover.util.moments import Moment, parse_revision_or_time
 from tests.fakes import surveys
 from tests.fakes.logs import log

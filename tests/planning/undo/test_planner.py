@@ -7,11 +7,11 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_run_id_on_nodes
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Problem, Role, Survey
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import make_clean_plan
+from fleetrecover.shell.restore import RestoreState
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import NEXT, RUN, all_steps, finish, planned
 from tests.fakes.undo import UndoFleet, picture, put_back, recovered

@@ -7,7 +7,6 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.runs import closed_run_ids, run_by_id, run_kind_of
-from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
 from fleetrecover.facts import (
     RESEED,
@@ -23,6 +22,7 @@ from fleetrecover.facts import (
 )
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import make_clean_plan
+from fleetrecover.shell.restore import RestoreState
 from tests.cluster.builders import reset_survivor as survivor, seeded_node, staged_node, wiped_survivor
 from tests.fakes.logs import log
 from tests.fakes.recovery import NEXT, RUN

@@ -6,8 +6,8 @@ depend on disks and processors that nothing has measured.
 
 from dataclasses import KW_ONLY, dataclass
 
-from fleetrecover.commands.bump import WITH_VALUES
 from fleetrecover.language import _, format_text
+from fleetrecover.shell.bump import WITH_VALUES
 
 NETWORK = 110_000_000
 """Bytes per second between two hosts. After a reset, etcd sends one copy at a time."""

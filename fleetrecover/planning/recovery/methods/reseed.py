@@ -26,7 +26,6 @@ from fleetrecover.cluster.instances import (
 from fleetrecover.cluster.members import ClusterMember, members_of_configuration, quorum
 from fleetrecover.cluster.symptoms import NOSPACE
 from fleetrecover.cluster.versions import etcd_version_of
-from fleetrecover.commands.bump import BUMPED
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import CAMPAIGNS, Seed
@@ -68,6 +67,7 @@ from fleetrecover.planning.recovery.methods.salvage import rebuild_damaged_data_
 from fleetrecover.planning.run_record import (
     plan_backup,
 )
+from fleetrecover.shell.bump import BUMPED
 from fleetrecover.steps import (
     AwaitQuorum,
     BootSeed,

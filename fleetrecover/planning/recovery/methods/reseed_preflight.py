@@ -34,7 +34,6 @@ from fleetrecover.cluster.placement import find_misplaced_members
 from fleetrecover.cluster.replica import Replica, find_rebootstrapped_hosts
 from fleetrecover.cluster.supervisors import units_starting_etcd
 from fleetrecover.cluster.versions import etcd_version_of
-from fleetrecover.commands import salvage
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.log import Log, compare_logs
@@ -46,6 +45,7 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.recovery.join import why_cannot_be_added
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell import salvage
 from fleetrecover.util.text import parse_version_numbers
 
 HIGHEST_TERM = 1 << 62

@@ -18,8 +18,6 @@ from fleetrecover.cluster.members import ClusterMember, members_of_configuration
 from fleetrecover.cluster.placement import find_misplaced_members, plan_peer_url_changes
 from fleetrecover.cluster.symptoms import NOSPACE, raised_alarm_kinds
 from fleetrecover.cluster.versions import can_hash_at_compact_revision, etcd_version_of
-from fleetrecover.commands.bump import WITH_VALUES
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import build_commit_advance_record
@@ -53,6 +51,8 @@ from fleetrecover.planning.space import (
     work_dir_backup_step,
 )
 from fleetrecover.runtime import runtime_of
+from fleetrecover.shell.bump import WITH_VALUES
+from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import (
     AddMember,
     BackUpData,

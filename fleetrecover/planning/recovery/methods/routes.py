@@ -2,12 +2,12 @@
 
 from urllib.parse import urlsplit
 
-from fleetrecover.commands.peer_copy import PeerRoute
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.recovery.election import peer_url_and_tls_files
 from fleetrecover.planning.recovery.methods.estimates import BULK
 from fleetrecover.planning.recovery.methods.reseed_preflight import wal_bytes_used
+from fleetrecover.shell.peer_copy import PeerRoute
 
 
 def database_and_wal_bytes(node: NodeFacts) -> int:

@@ -6,12 +6,12 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.evidence import CertificateFiles
-from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.recovery.methods import routes
 from fleetrecover.planning.recovery.methods.estimates import Link
 from fleetrecover.planning.recovery.planner import make_plan
+from fleetrecover.shell.evidence import CertificateFiles
+from fleetrecover.shell.packed import PackedDatabase
 from tests.fakes.nodes import FakeFleet
 from tests.planning.builders import SNAPSHOT, plan_restore
 
