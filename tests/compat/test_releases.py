@@ -14,7 +14,7 @@ from tests.compat import stored, surface, survey_fields
 
 HERE = Path(__file__).parent
 RELEASES = sorted(path.name for path in stored.STORED.iterdir())
-INTERFACE = json.loads((HERE / "5494d1e1.json").read_text())
+INTERFACE = json.loads((HERE / "253c7560.json").read_text())
 
 
 ONE_AT_A_TIME = threading.Lock()
