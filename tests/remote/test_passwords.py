@@ -300,6 +300,14 @@ def test_the_nodes_password_is_not_sent_to_a_jump_host(connect, make_sshd, tmp_p
     assert failures(jump) == 0
 
 
+def test_a_node_that_is_the_jump_host_gets_the_nodes_password(connect, make_sshd):
+    servers = [make_sshd(*BY_PASSWORD, password=RIGHT) for _ in range(2)]
+    gateway = f"{PASSWORD_USER}@127.0.0.1:{servers[0].port}"
+    with connect(servers, environment={"FLEETRECOVER_SSH_PASSWORD": RIGHT}, gateway=gateway) as (hosts, transport):
+        assert users(hosts, transport) == [PASSWORD_USER] * 2
+    assert failures(*servers) == 0
+
+
 # --- passphrases
 
 

@@ -6,6 +6,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
+from fleetrecover.remote.credentials import SecretKind
 
 pytestmark = pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 
@@ -131,3 +132,25 @@ def test_a_file_that_includes_itself_is_refused(tmp_path: Path) -> None:
 def test_nothing_in_the_config_loosens_the_check_of_host_keys(tmp_path: Path) -> None:
     loose = target(tmp_path, "Host *\n  StrictHostKeyChecking no\n  CheckHostIP no\n")
     assert loose == target(tmp_path, "")
+
+
+@pytest.mark.parametrize(
+    ("first", "gateway", "is_node"),
+    [
+        ({}, "ops@10.0.0.1", True),
+        ({}, "ops@first", True),
+        ({"gateway": "ops@10.0.0.1"}, "ops@10.0.0.1", True),
+        ({"gateway": "outer"}, "outer,ops@10.0.0.1", True),
+        ({}, "admin@10.0.0.1", False),
+        ({}, "ops@10.0.0.1:2222", False),
+        ({}, "ops@10.0.0.9", False),
+        ({"gateway": "outer"}, "ops@10.0.0.1", False),  # the same address, in another network
+    ],
+)
+def test_a_jump_host_has_a_nodes_account_only_if_it_is_that_login(tmp_path, first, gateway, is_node) -> None:
+    (tmp_path / "config").write_text("Host first\n  HostName 10.0.0.1\n")
+    hosts = (Host("etcd1", "10.0.0.1", **first), Host("etcd2", "10.0.0.2", gateway=gateway))
+    resolver = TargetResolver(Fleet("prod", hosts, SshSettings(user="ops")), config=str(tmp_path / "config"))
+    node, hidden = map(resolver.resolve_target, hosts)
+    assert (hidden.gateway.account == node.account) is is_node
+    assert hidden.gateway.account.kind is (SecretKind.LOGIN if is_node else SecretKind.GATEWAY)

@@ -53,6 +53,7 @@ class Target:
     socket, and `family` a socket.AF_* value. `beyond_us` lists settings that only ssh(1) supports, and `undone` the
     options that disable settings meant for interactive use. With `batch_mode`, the operator is asked nothing.
     `connect_timeout` is the seconds until the server must have answered, and `login_timeout` until we are logged in.
+    `node_account` is set for a jump host that is also a node of the inventory.
     """
 
     label: str
@@ -80,6 +81,7 @@ class Target:
     batch_mode: bool = field(default=False, compare=False)
     hash_known_hosts: bool = field(default=False, compare=False)
     is_gateway: bool = field(default=False, compare=False)
+    node_account: Account | None = field(default=None, compare=False)
     connect_timeout: float = field(default=limits.CONNECT, compare=False)
     login_timeout: float = field(default=limits.CONNECT, compare=False)
 
@@ -105,6 +107,8 @@ class Target:
     @property
     def account(self) -> Account:
         """The account that checks the login password."""
+        if self.node_account is not None:
+            return self.node_account
         server = self.address if self.port == DEFAULT_PORT else f"{self.address}:{self.port}"
         return Account(SecretKind.GATEWAY if self.is_gateway else SecretKind.LOGIN, self.user, server, self.label)
 
@@ -165,12 +169,33 @@ class TargetResolver:
     config: str | None = field(default_factory=find_configured_ssh_config)
     client: str = field(default_factory=find_ssh_client)
     _targets: Once[Host, Target] = field(default_factory=Once, init=False, repr=False)
+    _configured: Once[Host, Target] = field(default_factory=Once, init=False, repr=False)
     _answers: Once[Query, Resolved] = field(default_factory=Once, init=False, repr=False)
     _defaults: Once[str, tuple[str, ...]] = field(default_factory=Once, init=False, repr=False)
 
     def resolve_target(self, host: Host) -> Target:
         """Return a host's cached connection settings. Raises InputError if the configuration is invalid."""
-        return self._targets.get_or_compute(host, lambda: self._resolve_inventory_host(host))
+        return self._targets.get_or_compute(host, lambda: self._with_node_accounts(self._resolve_as_configured(host)))
+
+    def _resolve_as_configured(self, host: Host) -> Target:
+        return self._configured.get_or_compute(host, lambda: self._resolve_inventory_host(host))
+
+    def _with_node_accounts(self, target: Target) -> Target:
+        """Give each of a target's jump hosts that is a node of the inventory that node's account, and so its password."""
+        if target.gateway is None:
+            return target
+        gateway = self._with_node_accounts(target.gateway)
+        return replace(target, gateway=replace(gateway, node_account=self._find_node_account(gateway)))
+
+    def _find_node_account(self, gateway: Target) -> Account | None:
+        for host in self.fleet.hosts:
+            try:
+                node = self._resolve_as_configured(host)
+            except InputError:  # it is reported for that host, and must not keep the others from being reached
+                continue
+            if _is_same_login(node, gateway):
+                return node.account
+        return None
 
     def _resolve_inventory_host(self, host: Host) -> Target:
         ssh = self.fleet.ssh
@@ -298,6 +323,18 @@ class _GatewayKey:
 
     own: Path | None
     hosts: Path | None
+
+
+def _is_same_login(node: Target, gateway: Target) -> bool:
+    """Return whether a jump host is this node, with the same user. One address can be two servers in two networks."""
+    to_gateway = _list_logins(gateway)
+    through_itself = [*to_gateway, to_gateway[-1]]  # `[ssh] gateway` also applies to the node that it names
+    return _list_logins(node) in (to_gateway, through_itself)
+
+
+def _list_logins(target: Target) -> list[tuple[str, str, int, str, str | None]]:
+    """Return what identifies each login on the way to a target, its own last."""
+    return [(hop.user, hop.address, hop.port, hop.known_as, hop.proxy_command) for hop in (*target.gateways, target)]
 
 
 def _drop_jump_to_self(found: Resolved, query: Query) -> Resolved:
