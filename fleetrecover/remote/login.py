@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 import paramiko
+from cryptography.hazmat.primitives.serialization import load_ssh_private_key
 from paramiko.agent import AgentKey, AgentSSH
 from paramiko.auth_handler import AuthHandler
 from paramiko.common import cMSG_USERAUTH_REQUEST
@@ -425,7 +426,7 @@ def _agent_key_blob(key: AgentKey) -> bytes:
 def _read_private_key(path: Path, passphrase: bytes | None = None) -> paramiko.PKey | str:
     """Return the private key in a file, without a certificate beside it; or why it cannot be used."""
     try:
-        key = paramiko.PKey.from_path(path, passphrase)
+        key = _read_ecdsa_key(path, passphrase) or paramiko.PKey.from_path(path, passphrase)
         key.public_blob = None
         return key
     except paramiko.PasswordRequiredException:
@@ -442,6 +443,15 @@ def _read_private_key(path: Path, passphrase: bytes | None = None) -> paramiko.P
         return str(error) or type(error).__name__
 
 
+def _read_ecdsa_key(path: Path, passphrase: bytes | None) -> paramiko.PKey | None:
+    """Return the key if the file has an ECDSA key in OpenSSH's format. Paramiko 5.1 misreads one that has no padding."""
+    public = _read_embedded_public_key(path)
+    if public is None or not paramiko.Message(public).get_binary().startswith(b"ecdsa-"):
+        return None
+    private = load_ssh_private_key(path.read_bytes(), passphrase)
+    return paramiko.ECDSAKey(vals=(private, private.public_key()))
+
+
 def _read_public_key(path: Path) -> PublicBlob | None:
     """Return the public key or certificate in a file, if it holds one."""
     with suppress(OSError, ValueError, binascii.Error, UnicodeDecodeError, paramiko.SSHException):
@@ -450,7 +460,7 @@ def _read_public_key(path: Path) -> PublicBlob | None:
 
 
 def _read_embedded_public_key(path: Path) -> bytes | None:
-    """Return the unencrypted public key from the header of an encrypted OpenSSH private key."""
+    """Return the unencrypted public key from the header of an OpenSSH private key."""
     with suppress(OSError, ValueError, binascii.Error, UnicodeDecodeError):
         lines = path.read_text().strip().splitlines()
         if not lines or lines[0] != "-----BEGIN OPENSSH PRIVATE KEY-----":
