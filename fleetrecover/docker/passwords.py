@@ -54,6 +54,13 @@ _GIVEN = re.compile(
 _LOGIN = re.compile(r"""(?<![\w-])(?:-u|--user|--proxy-user|--proxy-auth)(?:=|\s+)['"]?[^\s:'"]+:(?P<value>[^\s'"]+)""")
 
 
+_SOCAT = re.compile(r""",proxy-?auth(?:orization)?=['"]?[^\s:,'"]+:(?P<value>(?:\\.|[^\s,'"])+)""", re.IGNORECASE)
+
+
+_PROXYTUNNEL = re.compile(r"""(?:(?<![\w-])-[PR]\s*|--(?:rem)?proxyauth(?:=|\s+))['"]?[^\s:'"]+:(?P<value>[^\s'"]+)""")
+"""proxytunnel's logins to its first and its second proxy. Other programs take a host and a port after -P and -R."""
+
+
 _SSHPASS = re.compile(r"""\bsshpass\s+-p\s*(?P<value>'[^']*'|"[^"]*"|\S+)""")
 
 
@@ -187,7 +194,10 @@ class _SecretMasker:
             self.found |= {user.rstrip("@"), password}
             self.passwords |= {password} - {""}
         text = _GIVEN.sub(self._mask_password_assignment, _IN_URL.sub("***@", text))
-        text = _SSHPASS.sub(self._mask_login_password, _LOGIN.sub(self._mask_login_password, text))
+        for login in (_LOGIN, _SSHPASS, _SOCAT):
+            text = login.sub(self._mask_login_password, text)
+        if "proxytunnel" in text:
+            text = _PROXYTUNNEL.sub(self._mask_login_password, text)
         for password in sorted(self.passwords, key=len, reverse=True):
             if len(password) >= _DISTINCT and not text.startswith("/"):
                 text = text.replace(password, "***")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.docker.argv import build_docker_run_argv, mask_spec_secrets, parse_docker_run_argv
-from fleetrecover.docker.passwords import find_container_passwords, find_script_passwords
+from fleetrecover.docker.passwords import find_container_passwords, find_script_passwords, mask_script_passwords
 from fleetrecover.language import _
 from fleetrecover.records.journal import Journal, read_events
 from fleetrecover.records.saved_plan import format_plan_file, read_plan
@@ -95,7 +95,23 @@ def test_names_and_addresses_are_not_taken_for_passwords() -> None:
 
 
 @pytest.mark.parametrize(
-    "command", ["sshpass -p {} ssh -W %h:%p jump", "env SSHPASS={} ssh jump", "ncat --proxy-auth me:{} %h %p"]
+    "command",
+    [
+        "sshpass -p {} ssh -W %h:%p jump",
+        "env SSHPASS={} ssh jump",
+        "ncat --proxy-auth me:{} %h %p",
+        "socat - PROXY:proxy:%h:%p,proxyauth=me:{},proxyport=3128",
+        "proxytunnel -p proxy:3128 -P me:{} -d %h:%p",
+        "proxytunnel -p proxy:3128 -r far:443 --remproxyauth='me:{}' -d %h:%p",
+    ],
 )
-def test_the_password_of_a_proxy_command_is_found(command: str) -> None:
+def test_the_password_of_a_proxy_command_is_found_and_masked(command: str) -> None:
     assert find_script_passwords(command.format(PASSWORD)) == {PASSWORD}
+    assert mask_script_passwords(command.format(PASSWORD)) == command.format("***")
+
+
+@pytest.mark.parametrize(
+    "command", ["ssh -R 2222:localhost:22 -W %h:%p jump", "socat - PROXY:proxy:%h:%p,proxyport=80"]
+)
+def test_a_proxy_command_without_a_password_is_shown_whole(command: str) -> None:
+    assert mask_script_passwords(command) == command
