@@ -4,7 +4,7 @@ They are made from the last survey and from each failure's own advice, never fro
 same command is named again only if it can now get further, or after the step that lets it.
 """
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -14,6 +14,7 @@ from fleetrecover.cluster.distributions import is_stacked_control_plane, needs_k
 from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
+from fleetrecover.cluster.supervisors import units_starting_etcd
 from fleetrecover.cluster.symptoms import has_lost_address, raised_alarm_kinds
 from fleetrecover.diagnosis.advice import describe_rebuild_by_rke, is_rke, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding
@@ -31,7 +32,7 @@ from fleetrecover.diagnosis.rules.hosts import host_obstacle_findings, reset_hos
 from fleetrecover.diagnosis.rules.rancher_container import temporary_rancher_etcd_findings
 from fleetrecover.diagnosis.rules.reachability import Again, regain_access_advice
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, add_dead_to_commands, then_recover
+from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, add_dead_to_commands, then_recover
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import (
     CommandFailed,
@@ -240,7 +241,26 @@ def installer_follow_up_advice(first_survey: Survey, last_survey: Survey, saved_
         unfinished_restore_advice(last_survey),
         *map(finding_as_advice, temporary_rancher_etcd_findings(last_survey)),
         drop_in_advice(last_survey),
+        *stopped_units_advice(first_survey, last_survey),
     ).postponed()
+
+
+def stopped_units_advice(first_survey: Survey, last_survey: Survey) -> Iterator[str]:
+    """Yield the start of each unit that a run has left stopped, as it was, while its container serves without it."""
+    for node in last_survey.healthy_nodes:
+        units = [unit for unit, __ in units_starting_etcd(first_survey, first_survey.node(node.name)).values()]
+        if any(unit.was_active_before_run for unit in units):
+            continue
+        for unit in units:
+            # A disabled unit may be retired, and a oneshot is inactive once it has run.
+            if unit.enabled and unit.service != "oneshot":
+                yield _(
+                    "{node}: etcd runs without its unit {unit}, which is still stopped. Starting the unit may restart "
+                    "etcd, so wait until every member is healthy, then run `{start}`",
+                    node=node.name,
+                    unit=unit.name,
+                    start=OnHost(last_survey.fleet, node.host, manual.start_unit(unit.name)),
+                )
 
 
 def drop_in_advice(survey: Survey) -> str:

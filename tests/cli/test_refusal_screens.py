@@ -9,7 +9,7 @@ from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.endings.run_advice import installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.symptoms import Symptoms
-from fleetrecover.facts import RUN_LABEL, Certificate, Launcher, Problem
+from fleetrecover.facts import RUN_LABEL, Certificate, Launcher, Problem, Supervisor, SupervisorKind
 from fleetrecover.inventory.draft import Draft, HostRow, render_inventory_toml
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.surveys import container, database, members, node, status, survey
@@ -84,6 +84,23 @@ def test_a_disk_is_not_said_to_hold_lost_writes_if_none_were_lost():
 def test_the_ending_names_a_drop_in_that_stays(runtime, labels, is_named):
     seen = with_runtime(survey(replace(SERVING, containers=(container(labels=labels),))), runtime)
     assert ("etcd.service.d/70-fleetrecover.conf" in installer_follow_up_advice(seen, seen).text) is is_named
+
+
+@pytest.mark.parametrize(
+    ("state", "is_advised"),
+    [
+        ({}, True),
+        ({"held_by": "r1"}, True),
+        ({"active": True}, False),
+        ({"held_by": "r1", "was_active": True}, False),
+        ({"enabled": False}, False),
+        ({"service": "oneshot"}, False),
+    ],
+)
+def test_the_ending_starts_a_unit_that_was_stopped_before_the_run(state, is_advised):
+    unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "docker start -a etcd", **{"service": "simple", **state})
+    seen = survey(replace(SERVING, starters=(unit,)))
+    assert ("systemctl start etcd.service" in installer_follow_up_advice(seen, seen).text) is is_advised
 
 
 @pytest.mark.parametrize(("wal", "is_advised"), [("missing", True), ("corrupt", False)])

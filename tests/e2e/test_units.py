@@ -6,10 +6,12 @@ from collections.abc import Iterator
 import pytest
 
 from fleetrecover.lab import Lab, systemd
+from tests.e2e.advice import type_lines
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
 from tests.e2e.snapshots import saved
 from tests.e2e.tool import Tool, query_leader, tree_hash
+from tests.e2e.witness import Witness
 from tests.harness.shapes import MAKES, manage, unmanage
 from tests.harness.systemd import boot_systemd
 
@@ -178,3 +180,19 @@ def test_undo_restores_the_data_and_releases_the_units(fleet: Fleet, managed: li
         assert "/etcd on-failure running" not in states(lab)[name]
         assert lab.exec(name, ["test", "-e", "/var/lib/etcd/member"]).returncode != 0
     assert tree_hash(lab, leader, "/var/lib/etcd/member") == before
+
+
+def test_the_ending_starts_the_unit_that_was_stopped_for_a_new_disk(fleet: Fleet, managed: list[Lab]) -> None:
+    lab, tool = fleet(3, "3.5.30")
+    managed.append(lab)
+    manage(lab, MAKES)
+    with Witness(lab) as witness:
+        witness.loses_disks("etcd3")
+        lab.shell("etcd3", "systemctl stop etcd.service; rm -r /var/lib/etcd/member")
+        ran = witness.run(tool, "recover", "--yes", lab.name)
+        assert ran.code == 0, ran.err
+        assert states(lab)["etcd3"].startswith("inactive")
+        type_lines(ran.out + ran.err)
+        lab.wait_healthy()
+        assert states(lab) == dict.fromkeys(HOSTS, "active /etcd on-failure running")
+        assert witness.run(tool, "diagnose").code == 0

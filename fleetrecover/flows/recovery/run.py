@@ -40,6 +40,7 @@ from fleetrecover.endings.run_advice import (
     finding_as_advice,
     installer_follow_up_advice,
     missing_hosts_advice,
+    stopped_units_advice,
 )
 from fleetrecover.errors import (
     FleetRecoverError,
@@ -563,8 +564,8 @@ class RecoveryRun:
         if conclusion.verdict is Verdict.HEALTHY:
             return installer_follow_up_advice(survey, latest_survey)
         state = Advice(facts=(_("{sentence}.", sentence=conclusion.diagnosis.why),))
-        drop_in = as_advice(drop_in_advice(latest_survey)).postponed()
-        return state + decide_next_steps(latest_survey, conclusion.diagnosis) + drop_in
+        units = as_advice(drop_in_advice(latest_survey), *stopped_units_advice(survey, latest_survey)).postponed()
+        return state + decide_next_steps(latest_survey, conclusion.diagnosis) + units
 
     def _lacks_hosts(self, plan: Plan, conclusion: Conclusion) -> bool:
         return bool(conclusion.missing or plan.hosts_unable_to_join or self.second_cluster or self._left_out.errors)
