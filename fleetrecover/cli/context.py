@@ -1,6 +1,5 @@
 """What every command shares: the global options, the connection to the hosts, output, and the confirmation prompt."""
 
-import codecs
 import os
 import sys
 from collections.abc import Callable, Iterator, Sequence
@@ -19,6 +18,7 @@ from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
 from fleetrecover.util.signals import remove_stale_scratch_dirs
+from fleetrecover.util.streams import is_stdout_utf8
 from fleetrecover.util.text import dump_safe_json, escape_control_chars
 
 if TYPE_CHECKING:
@@ -249,11 +249,6 @@ def open_fleet_transport(fleet: Fleet, credentials: Credentials, host_names: Seq
     from fleetrecover.report.trace import TracedTransport
 
     return TracedTransport(transport, settings.trace, fleet)
-
-
-def is_stdout_utf8() -> bool:
-    """Return whether stdout can encode every character. A stream in memory has no encoding, and can."""
-    return codecs.lookup(sys.stdout.encoding or "utf-8").name == "utf-8"
 
 
 def print_json(document: dict[str, Any], advice: Advice = NO_ADVICE) -> None:

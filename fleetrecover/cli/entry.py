@@ -6,6 +6,7 @@ import os
 import sys
 
 from fleetrecover.language import detect_language
+from fleetrecover.util.streams import use_locale_encoding, write_stderr_unbuffered
 lazy from fleetrecover.cli.root import main as program
 
 GARBAGE = 500_000
@@ -40,11 +41,12 @@ def print_startup_line(words: list[str]) -> bool:
         or not os.isatty(2)
     ):
         return False
-    os.write(2, GREETINGS[detect_language(words, os.environ) == "zh"].encode())
+    write_stderr_unbuffered(GREETINGS[detect_language(words, os.environ) == "zh"])
     return True
 
 
 def main() -> None:
+    use_locale_encoding()
     greeted = print_startup_line(sys.argv[1:])
     tune_garbage_collector()
     program(greeted=greeted)

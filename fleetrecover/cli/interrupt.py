@@ -1,6 +1,5 @@
 """Handle Ctrl-C: report which steps were interrupted, what may still run on which node, and the next command."""
 
-import os
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -10,6 +9,7 @@ from types import FrameType
 from fleetrecover.errors import Interrupted
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.report.waits import Wait, Waits
+from fleetrecover.util.streams import write_stderr_unbuffered
 
 READS = frozenset(
     {"survey", "diagnose", "plan", "verify", "check", "hosts", "runs", "report", "run-config", "inspect", "support"}
@@ -36,7 +36,7 @@ class Interruption:
             held = _("interrupted; unlocking the nodes (press Ctrl-C again to exit now)\n")
             cleared = self.waits.view.leave() if self.waits.view is not None else ""
             # Use neither the console nor a lock, because a signal handler can interrupt any code.
-            os.write(2, (f"{cleared}\n" + (held if self.waits.run else "")).encode())
+            write_stderr_unbuffered(f"{cleared}\n" + (held if self.waits.run else ""))
         raise KeyboardInterrupt
 
     def build_exit_error(self, command: str) -> Interrupted:

@@ -4,7 +4,6 @@ Slow imports (Fabric, Paramiko, Rich's tables) are left to the command that need
 """
 
 import errno
-import io
 import os
 import sys
 from collections.abc import Sequence
@@ -15,7 +14,7 @@ from typing import Annotated, Any
 import typer
 
 from fleetrecover import __version__
-from fleetrecover.cli.context import enable_parse_error_tracebacks, is_stdout_utf8, print_json, settings
+from fleetrecover.cli.context import enable_parse_error_tracebacks, print_json, settings
 from fleetrecover.cli.group import CommandGroup, build_lazy_command_group
 from fleetrecover.cli.interrupt import Interruption, handle_ctrl_c
 from fleetrecover.cli.subcommands import check, drill, history, hosts, init, manual, recovery, runs, support, tools
@@ -23,6 +22,7 @@ from fleetrecover.cli.usage import format_usage_error, usage_hint
 from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
 from fleetrecover.language import LANGUAGES, _, current_translator, detect_language, format_text, set_language
 from fleetrecover.util.signals import Terminated, guard_output, install_signal_handlers
+from fleetrecover.util.streams import use_locale_encoding
 lazy from fleetrecover.cli.help import install_help_formatter
 lazy from fleetrecover.records.documents import error_document
 lazy from fleetrecover.report.ending import print_ending
@@ -187,8 +187,7 @@ def build_click_group() -> Any:
 def run_command_line(argv: Sequence[str]) -> int:
     """Run one command line, and return the exit code."""
     install_signal_handlers()
-    if isinstance(sys.stdout, io.TextIOWrapper) and not is_stdout_utf8():
-        sys.stdout.reconfigure(errors="backslashreplace")
+    use_locale_encoding()
     words = hoist_global_options(argv)
     set_language(detect_language(words, os.environ))
     if current_translator() is not None:

@@ -23,6 +23,7 @@ from types import FrameType
 from typing import Any, TextIO, cast
 
 from fleetrecover.language import _
+from fleetrecover.util.streams import write_stderr_unbuffered
 
 HEEDED = (signal.SIGTERM, signal.SIGHUP)
 _outlives_terminal = threading.Event()
@@ -65,7 +66,7 @@ def defer_signals(notice: str) -> Iterator[None]:
             raise KeyboardInterrupt
         received.append(number)
         with suppress(OSError):  # the terminal may be gone. A handler can interrupt any code, so it uses no console
-            os.write(2, f"\n{notice}\n".encode())
+            write_stderr_unbuffered(f"\n{notice}\n")
 
     # An ignored signal stays ignored, and one without a handler ends the process without any cleanup anyway.
     numbers = (signal.SIGINT, signal.SIGTERM) if threading.current_thread() is threading.main_thread() else ()
