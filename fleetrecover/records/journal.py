@@ -147,12 +147,17 @@ def read_events(path: Path, *, translatable: bool = False) -> list[dict[str, Any
 
 def read_past_runs(directory: Path | None = None) -> Iterator[PastRun]:
     """Yield every run on this workstation, oldest first."""
-    root = directory or state_directory()
-    if not is_directory(root):
-        return
-    paths = sorted(root.glob("*/*.jsonl"), key=lambda path: path.name)
-    for path in paths:
+    for path in _list_journals(directory or state_directory()):
         yield summarize_journal(path)
+
+
+def _list_journals(root: Path) -> list[Path]:
+    """Return the journals of all clusters, oldest first. Raises OSError for a directory that `glob` would skip in silence."""
+    if not is_directory(root):
+        return []
+    clusters = filter(is_directory, root.iterdir())
+    journals = [path for cluster in clusters for path in cluster.iterdir() if path.suffix == ".jsonl"]
+    return sorted(journals, key=lambda path: path.name)
 
 
 def read_highest_journaled_revision(cluster: str, current: str | None = None) -> int:
@@ -193,8 +198,7 @@ def runs_document(runs: Iterable[PastRun]) -> dict[str, Any]:
 
 def find_journal_path(run: str, directory: Path | None = None) -> Path:
     """Return the journal path for a run id, or for a unique prefix or suffix of it. Raises InputError."""
-    root = directory or state_directory()
-    paths = {path.stem: path for path in root.glob("*/*.jsonl")}
+    paths = {path.stem: path for path in _list_journals(directory or state_directory())}
     path = paths[match_run_id(run, paths, where="on this workstation")]
     return paths.get(_read_first_run_id(path), path)
 

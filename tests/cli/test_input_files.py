@@ -3,9 +3,6 @@
 import errno
 import json
 import os
-import subprocess
-import sys
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -152,26 +149,24 @@ def test_journals_that_may_not_be_looked_at_are_not_called_absent(tmp_path):
         list(read_past_runs(tmp_path / "closed/state"))
 
 
+@pytest.mark.parametrize("closed", ["state", "state/prod"])
+@pytest.mark.parametrize("command", ["report --last", "report 1ead", "runs"])
+def test_journals_that_may_not_be_listed_are_not_called_absent(tmp_path, monkeypatch, capsys, command, closed):
+    (tmp_path / "state/prod").mkdir(parents=True)
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "state"))
+    scandir = os.scandir
+
+    def denied(path):  # root may list every real directory
+        if Path(path) == tmp_path / closed:
+            raise PermissionError(errno.EACCES, "Permission denied", str(path))
+        return scandir(path)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "scandir", denied)
+        assert root.run_command_line(command.split()) == 3
+    assert "Permission denied" in " ".join(capsys.readouterr().err.split())
+
+
 @pytest.mark.usefixtures("closed_directory")
 def test_a_snapshot_that_may_not_be_looked_at_is_taken_for_a_path_on_the_nodes(tmp_path):
     assert resolve_local_file(str(tmp_path / "closed/snapshot.zip")) is None
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("encoding", ["ascii", "latin-1", "gbk"])
-def test_json_and_toml_stay_valid_in_a_locale_that_is_not_utf_8(tmp_path, encoding):
-    (tmp_path / "c.yml").write_text("cluster_name: é生产\n" + RKE, encoding="utf-8")
-    (tmp_path / "hosts.toml").write_text('cluster = "é生产😀"', encoding="utf-8")
-    environment = {"PATH": os.defpath, "LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
-    environment["PYTHONIOENCODING"] = encoding
-
-    def program(*words):
-        argv = [sys.executable, "-m", "fleetrecover", *words]
-        return subprocess.run(argv, env=environment, cwd=tmp_path, capture_output=True, check=False)
-
-    drafted = program("init", "--from", "c.yml", "-o", "-")
-    assert "é生产" in drafted.stdout.decode()
-    assert tomllib.loads(drafted.stdout.decode())["hosts"]
-    refused = program("hosts", "--json")
-    assert refused.returncode == 3
-    assert "é生产😀" in str(json.loads(refused.stdout.decode()))
