@@ -103,5 +103,7 @@ def test_a_startup_message_is_printed_before_the_slow_imports() -> None:
         "fleetrecover.cli.entry",
         "fleetrecover.language",
         "fleetrecover.language.message",
+        "fleetrecover.util",
+        "fleetrecover.util.streams",
     }
     assert not {"typer", "rich", "dataclasses"} & set(modules)
