@@ -6,8 +6,8 @@ and on every node after the upload.
 
 import os
 import posixpath
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -123,37 +123,13 @@ def save_snapshot(
     Raises Refused before anything is written, and StoppedPartWay if no node received it.
     """
     bare = archive.validate_snapshot_name(name or default_snapshot_name())
-    if member is not None and member not in (hosts := [host.name for host in fleet.hosts]):
-        raise InputError(
-            _("there is no host {host} in the inventory", host=member),
-            hint=_("one of: {choices}", choices=", ".join(hosts)),
-        )
-    survey = take_survey(fleet, transport, logs=False)
-    node = choose_source_member(survey, member)
-    refuse_missing_permissions([node], write=False)
+    survey, node = _survey_and_choose_source(fleet, transport, member)
     require_snapshot_dir_access(fleet, transport)
     if name:
         _refuse_taken_name(survey, transport, f"{bare}.zip", fetch_to)
     if fetch_to is not None:
         _create_fetch_directory(fetch_to)
-    upload_missing_binaries(survey, transport, events, [node])
-    if not node.is_healthy:
-        events.note(
-            _("there is no quorum: saving {node}'s applied state, which may lack the latest writes", node=node.name)
-        )
-    with scratch_directory() as directory:
-        raw, plain, zip_path = directory / "raw", directory / "db", directory / f"{bare}.zip"
-        take_and_download_snapshot(fleet, transport, node, bare, raw, progress)
-        content = extract_and_inspect_db(raw, bare, plain)
-        if content.state is not SnapshotState.WHOLE:
-            raise CommandFailed(
-                node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
-            )
-        with raw.open("rb") as database, zip_path.open("wb") as sink:
-            folder = "" if fleet.etcd.distribution else "/backup/"  # k3s unpacks to the name of the entry
-            members = serialize_member_definitions(survey, events)
-            archive.write_snapshot_zip(database, sink, bare, content.size, comment=members, folder=folder)
-        verify_snapshot_zip(zip_path, content, plain)
+    with _take_verified_zip(survey, transport, events, node, bare, progress) as (zip_path, content):
         size, digest = zip_path.stat().st_size, sha256_of(zip_path)
         fetched = Path(LocalStore(fetch_to).put(zip_path, digest)) if fetch_to is not None else None
         uploaded, upload_error = upload_to_bucket(
@@ -177,6 +153,68 @@ def save_snapshot(
         uploaded=uploaded,
         upload_error=upload_error,
     )
+
+
+def stream_snapshot(
+    fleet: Fleet,
+    transport: Transport,
+    events: Events,
+    write: Callable[[Path], None],
+    name: str | None = None,
+    *,
+    progress: Progress = ignore_progress,
+    member: str | None = None,
+) -> SavedSnapshot:
+    """Take a new snapshot, and pass its zip to `write` once it is verified. No node and no bucket keeps a copy."""
+    bare = archive.validate_snapshot_name(name or default_snapshot_name())
+    survey, node = _survey_and_choose_source(fleet, transport, member)
+    require_snapshot_dir_access(replace(fleet, hosts=(node.host,)), transport)  # etcdctl's file passes through it
+    with _take_verified_zip(survey, transport, events, node, bare, progress) as (zip_path, content):
+        size, digest = zip_path.stat().st_size, sha256_of(zip_path)
+        write(zip_path)
+    warn_of_unsaved_v2_keys(survey, transport, events, node)
+    return SavedSnapshot(
+        name=bare, source=node.name, quorum=node.is_healthy, content=content, size=size, sha256=digest, placed={}
+    )
+
+
+def _survey_and_choose_source(fleet: Fleet, transport: Transport, member: str | None) -> tuple[Survey, NodeFacts]:
+    if member is not None and member not in (hosts := [host.name for host in fleet.hosts]):
+        raise InputError(
+            _("there is no host {host} in the inventory", host=member),
+            hint=_("one of: {choices}", choices=", ".join(hosts)),
+        )
+    survey = take_survey(fleet, transport, logs=False)
+    node = choose_source_member(survey, member)
+    refuse_missing_permissions([node], write=False)
+    return survey, node
+
+
+@contextmanager
+def _take_verified_zip(
+    survey: Survey, transport: Transport, events: Events, node: NodeFacts, bare: str, progress: Progress
+) -> Iterator[tuple[Path, Content]]:
+    """Take a snapshot from a member, and yield its zip in a temporary directory."""
+    fleet = survey.fleet
+    upload_missing_binaries(survey, transport, events, [node])
+    if not node.is_healthy:
+        events.note(
+            _("there is no quorum: saving {node}'s applied state, which may lack the latest writes", node=node.name)
+        )
+    with scratch_directory() as directory:
+        raw, plain, zip_path = directory / "raw", directory / "db", directory / f"{bare}.zip"
+        take_and_download_snapshot(fleet, transport, node, bare, raw, progress)
+        content = extract_and_inspect_db(raw, bare, plain)
+        if content.state is not SnapshotState.WHOLE:
+            raise CommandFailed(
+                node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
+            )
+        with raw.open("rb") as database, zip_path.open("wb") as sink:
+            folder = "" if fleet.etcd.distribution else "/backup/"  # k3s unpacks to the name of the entry
+            members = serialize_member_definitions(survey, events)
+            archive.write_snapshot_zip(database, sink, bare, content.size, comment=members, folder=folder)
+        verify_snapshot_zip(zip_path, content, plain)
+        yield zip_path, content
 
 
 def _refuse_taken_name(survey: Survey, transport: Transport, file_name: str, fetch_to: Path | None) -> None:

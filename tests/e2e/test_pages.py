@@ -184,6 +184,7 @@ ELSEWHERE = {
     "snapshot restore s3://backups/prod/nightly.zip",  # test_bucket.py
     "snapshot restore ./backups/nightly.zip",  # test_new_hosts.py
     "snapshot restore ./backups/nightly.zip --like etcd-inspect.json",  # test_snapshots.py
+    "snapshot restore ./etcd.zip",  # test_restic.py
     "snapshot save new-addresses --fetch .",  # test_rke_restore.py
     *("plan -o plan.json", "recover --plan plan.json"),  # test_bump.py
     "recover --yes prod --patroni-primary pg1",  # tests/combinations/test_patroni.py

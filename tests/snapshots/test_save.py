@@ -1,10 +1,13 @@
 """`snapshot save` takes a new snapshot or refuses, and replaces no file."""
 
+import os
 import shlex
+import sys
 
 import pytest
 
 from fleetrecover.snapshots import save
+from fleetrecover.snapshots.store import unpack_local_snapshot
 from tests.fakes.backups import BackedUpCluster
 from tests.fakes.bucket import SETTINGS, MemoryBucket
 from tests.snapshots.files import rke_zip, snapshot_at
@@ -65,3 +68,47 @@ def test_a_partial_save_keeps_its_copies_and_advises_a_new_one_from_the_same_mem
     assert shlex.split(advised) == ["save", "--from", "etcd2"]
     assert cluster.type(advised)[0] == 0
     assert cluster.files() == {"before.zip", *cluster.files("etcd2")} != {"before.zip"}
+
+
+def save_to(cluster, monkeypatch, target, options=""):
+    with open(target, "w") as stream, monkeypatch.context() as patch:  # noqa: PTH123 - also a descriptor
+        patch.setattr(sys, "stdout", stream)
+        return cluster.type(f"save --stdout {options}")
+
+
+def test_stdout_gets_only_the_zip_and_no_node_or_bucket_gets_a_copy(cluster, monkeypatch, tmp_path):
+    bucket, cluster.s3 = MemoryBucket(monkeypatch), SETTINGS
+    code, said = save_to(cluster, monkeypatch, tmp_path / "out")
+    assert (code, f"revision {cluster.revision}" in said) == (0, True)
+    written = (tmp_path / "out").read_bytes()
+    assert written.startswith(b"PK") and written.endswith(b"}"), "the zip ends with its comment"
+    assert unpack_local_snapshot(tmp_path / "out", tmp_path).content.revision == cluster.revision
+    assert not (cluster.files() or cluster.files("etcd2") or bucket.objects)
+
+
+def test_stdout_gets_no_byte_of_a_damaged_snapshot(cluster, monkeypatch, tmp_path):
+    damaged = snapshot_at(5)[:-1] + b"!"
+    monkeypatch.setattr(save, "take_and_download_snapshot", lambda *arguments: arguments[4].write_bytes(damaged))
+    code, said = save_to(cluster, monkeypatch, tmp_path / "out")
+    assert (code != 0, "is damaged" in said, (tmp_path / "out").read_bytes()) == (True, True, b"")
+
+
+@pytest.mark.parametrize("option", ["--json", "--fetch backups"])
+def test_stdout_refuses_another_output(cluster, monkeypatch, tmp_path, option):
+    assert save_to(cluster, monkeypatch, tmp_path / "out", option)[0] == 2
+    assert b"PK" not in (tmp_path / "out").read_bytes()
+
+
+def test_stdout_refuses_a_terminal(cluster, monkeypatch):
+    controller, terminal = os.openpty()
+    code, said = save_to(cluster, monkeypatch, terminal)
+    os.close(controller)
+    assert (code, "must be a pipe or a file" in said) == (2, True)
+
+
+def test_a_reader_that_is_gone_or_a_full_disk_fails_the_save(cluster, monkeypatch):
+    reader, writer = os.pipe()
+    os.close(reader)
+    for target, reason in ((writer, "Broken pipe"), ("/dev/full", "No space left")):
+        code, said = save_to(cluster, monkeypatch, target)
+        assert (code, reason in said) == (21, True)

@@ -1,6 +1,7 @@
 """`fleetrecover snapshot …`. Results go to stdout, and progress to stderr."""
 
 import re
+import shutil
 import sys
 from pathlib import Path
 from typing import Annotated, Any
@@ -47,7 +48,7 @@ lazy from fleetrecover.snapshots import listing as snapshot_listing, prune as pr
 lazy from fleetrecover.snapshots.catalogue import describe_cut_listing
 lazy from fleetrecover.snapshots.listing import bucket_listing_error
 lazy from fleetrecover.snapshots.prune import Pruning
-lazy from fleetrecover.snapshots.save import SavedSnapshot, save_snapshot
+lazy from fleetrecover.snapshots.save import SavedSnapshot, save_snapshot, stream_snapshot
 lazy from fleetrecover.snapshots.schedule_options import ScheduleOptions
 lazy from fleetrecover.survey import collect
 lazy from fleetrecover.survey.cache import ReadCache
@@ -118,8 +119,14 @@ def save(
     member: Annotated[
         str | None, typer.Option("--from", metavar="HOST", help=_("Take it from this member, if the members differ."))
     ] = None,
+    to_stdout: Annotated[
+        bool, typer.Option("--stdout", help=_("Write the zip to standard output, and store it nowhere else."))
+    ] = False,
 ) -> None:
     """Take a snapshot from a running member now, and copy it to every reachable node."""
+    if to_stdout:
+        _save_to_stdout(name, fetch, member)
+        return
     with open_fleet() as (fleet, transport):
         events = settings.build_progress_reporter(fleet)
         saved = save_snapshot(
@@ -135,6 +142,37 @@ def save(
     if error is not None:  # raising it would add a second document to stdout
         print_message(format_text("{} → {}", error.message, error.hint))
         raise typer.Exit(error.code)
+
+
+def _save_to_stdout(name: str | None, fetch: Path | None, member: str | None) -> None:
+    if settings.json or fetch is not None:
+        raise UsageError(
+            _("--stdout cannot be combined with {option}", option="--json" if settings.json else "--fetch")
+        )
+    if sys.stdout is None or sys.stdout.isatty():
+        raise UsageError(
+            _("--stdout writes a zip file, so standard output must be a pipe or a file"),
+            hint=_("redirect it to a file, or pipe it to your backup program"),
+        )
+    with open_fleet() as (fleet, transport):
+        events = settings.build_progress_reporter(fleet)
+        saved = stream_snapshot(
+            fleet, transport, events, _copy_to_stdout, name, progress=report_transfer_progress, member=member
+        )
+    print_save_result(settings.err, saved)
+
+
+def _copy_to_stdout(path: Path) -> None:
+    """Raise StoppedPartWay unless every byte was written, since a backup program judges by the exit code."""
+    try:
+        # A stream of its own leaves nothing in sys.stdout that would fail again when the process exits.
+        with path.open("rb") as file, open(sys.stdout.fileno(), "wb", closefd=False) as sink:
+            shutil.copyfileobj(file, sink)
+    except OSError as error:
+        raise StoppedPartWay(
+            _("the snapshot was not written completely to standard output: {reason}", reason=error.strerror),
+            hint=_("discard that output, fix the cause, and run the same command again"),
+        ) from error
 
 
 def _build_partial_save_error(saved: SavedSnapshot, member: str | None) -> StoppedPartWay | None:
