@@ -2,6 +2,7 @@
 
 import posixpath
 from collections.abc import Collection, Iterable, Sequence
+from datetime import UTC, datetime
 from shlex import quote
 
 from fleetrecover.cluster.histories import (
@@ -33,6 +34,7 @@ from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survi
 from fleetrecover.facts import RESEED, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
 from fleetrecover.runtime import manual, runtime_of
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 
 def restore_latest_backup_advice(survey: Survey, wanted: Collection[str] | None = None) -> str:
@@ -286,8 +288,10 @@ def format_stop_and_move_command(survey: Survey, node: NodeFacts, suffix: str) -
     return manual.rename_data_dir_command(node.data, suffix, after=stop) if suffix else stop
 
 
-SNAPSHOT_NAME = "everything"
-"""The suggested name of the snapshot."""
+def suggest_snapshot_name(survey: Survey, purpose: str) -> str:
+    """Return a name that earlier advice has not used. The save refuses a taken name, and the restore would find the old file."""
+    taken_at = datetime.fromtimestamp(parse_iso_timestamp(survey.taken_at) or 0, UTC)
+    return f"{purpose}-{taken_at:%Y%m%d-%H%M%S}"
 
 
 def would_new_member_replay_wal(nodes: Iterable[NodeFacts]) -> bool:
@@ -295,13 +299,14 @@ def would_new_member_replay_wal(nodes: Iterable[NodeFacts]) -> bool:
     return any(node.log is not None and not node.log.snapshot.index for node in nodes)
 
 
-def save_and_restore_advice(*, serves: bool, source: str = "") -> str:
+def save_and_restore_advice(survey: Survey, *, serves: bool, source: str = "") -> str:
     """Return the advice that saves a snapshot and restores it on all. `source` is the member, if their contents differ."""
-    restore = Rerun(("snapshot", "restore", SNAPSHOT_NAME))
+    name = suggest_snapshot_name(survey, "everything")
+    restore = Rerun(("snapshot", "restore", name))
     command = f"{restore} --replace-living" if serves else restore
     return render_advice(
         "`fleetrecover snapshot save {name}`, then `{restore}`, so that all members start from that database",
-        name=f"{SNAPSHOT_NAME} --from {quote(source)}" if source else SNAPSHOT_NAME,
+        name=f"{name} --from {quote(source)}" if source else name,
         restore=command,
     )
 

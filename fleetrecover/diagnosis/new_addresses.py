@@ -10,6 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import find_rebootstrapped_hosts
 from fleetrecover.cluster.symptoms import has_lost_address
 from fleetrecover.diagnosis.advice import is_rke
+from fleetrecover.diagnosis.data_advice import suggest_snapshot_name
 from fleetrecover.diagnosis.installers import rke_restore_advice
 from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor, render_advice
 from fleetrecover.facts import NodeFacts, Survey
@@ -48,7 +49,6 @@ def new_address_advice(survey: Survey) -> str | None:
 
 
 _OLD_ADDRESS = _("give each host its old address back, as a second one if need be.")
-_SNAPSHOT_NAME = "new-addresses"
 _NODE_NAME = re.compile(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
 _PLAIN_NAME = re.compile(r"[\w.-]+", re.ASCII)
 
@@ -81,15 +81,16 @@ def _rke_advice(survey: Survey) -> str | None:
         steps.append(
             render_advice("bring one member back: `{recover}`", recover=recover_command_with_survivor(choice.survivor))
         )
+    name = suggest_snapshot_name(survey, "new-addresses")
     steps += [
         _(
             "save its data: `fleetrecover snapshot save {name} --fetch .`. The restore loses every write after that",
-            name=_SNAPSHOT_NAME,
+            name=name,
         ),
         _("put the new addresses in cluster.yml"),
     ]
     title = join_text(" ", (_OLD_ADDRESS, _("If that is impossible, RKE has to restore the cluster:")))
-    return rke_restore_advice(title, steps, _SNAPSHOT_NAME)
+    return rke_restore_advice(title, steps, name)
 
 
 def _edit_command(survey: Survey, node: NodeFacts, old: str, new: str) -> str:

@@ -77,7 +77,7 @@ def diagnose_with_quorum(
     found += [*degrading, *duplicate_member_name_findings(known)]
     if sides:
         return _diagnose_split_brain(survey, sides, known, found, run)
-    stuck = restarted_wal_finding(live)
+    stuck = restarted_wal_finding(survey, live)
     if stuck is not None:
         return build_blocked_diagnosis(stuck, known, None, found, run)
     restoring = block_if_restore_is_open(run, known, found)
@@ -106,7 +106,7 @@ def _diagnose_and_choose_remedy(
     whole = not any(finding_type_of(finding.code).needs_repair and not finding.waits for finding in degrading)
     changes_members = not whole
     # A new member gets the WAL, so it would never get writes that are only in a database.
-    lacking = None if whole else writes_missing_from_wal_finding(survey.healthy_nodes)
+    lacking = None if whole else writes_missing_from_wal_finding(survey, survey.healthy_nodes)
     if lacking is not None:
         return build_blocked_diagnosis(lacking, known, None, found, run)
     whole = whole and not would_clear_nospace_alarm(survey)

@@ -461,7 +461,9 @@ def _diagnose_with_survivor(
                 exits[0].message,
             )
     # A new member gets the WAL, so it would never get writes that are only in the survivor's database.
-    lacking = writes_missing_from_wal_finding([survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
+    lacking = (
+        writes_missing_from_wal_finding(survey, [survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
+    )
     if lacking is not None:
         return replace(build_blocked_diagnosis(lacking, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
     if remedy is Remedy.RESET:

@@ -375,7 +375,7 @@ def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
         # A member that has the revision is named only if all that have it agree.
         having = {found: name for name, found in reversed(list(hashes.found.items())) if found is not None}
         source = next(iter(having.values())) if hashes.behind and len(having) == 1 else "NAME"
-        restore = save_and_restore_advice(serves=True, source=source)
+        restore = save_and_restore_advice(survey, serves=True, source=source)
         has_alarm = CORRUPT in raised_alarm_kinds(survey.healthy_nodes)
         if would_new_member_replay_wal(survey.healthy_nodes) and not has_alarm:  # `--survivor` would be refused
             return restore
@@ -395,7 +395,7 @@ def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
         render_advice(
             "To keep the content of {node}: {restore}",
             node=odd,
-            restore=save_and_restore_advice(serves=True, source=odd),
+            restore=save_and_restore_advice(survey, serves=True, source=odd),
         ),
     ]
     keys = hashes.keys.get(odd)

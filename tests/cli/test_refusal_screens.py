@@ -166,8 +166,8 @@ def test_without_a_quorum_rke_is_told_to_restore_onto_the_new_addresses(wiped):
     advice = new_address_advice(with_rke(lost(wiped=wiped).survey()))
     first, *others = re.findall("`([^`]*)`", advice)
     assert first.startswith("fleetrecover recover --survivor n") and others == [
-        "fleetrecover snapshot save new-addresses --fetch .",
-        "rke etcd snapshot-restore --name new-addresses",
+        "fleetrecover snapshot save new-addresses-20260101-000000 --fetch .",
+        "rke etcd snapshot-restore --name new-addresses-20260101-000000",
         "fleetrecover verify",
     ]
     assert all(words in advice for words in ("loses every write after", "keeps no backup", "untested"))

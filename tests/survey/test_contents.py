@@ -163,7 +163,7 @@ def test_a_member_that_may_have_more_stays_and_the_advice_names_both_sides(keys,
     found = diagnose_and_verify(survey, RecoverOptions(), survey.hashes).diagnosis
     assert found.remedy in (Remedy.NONE, Remedy.BLOCKED)
     advice = " ".join(each.advice for each in found.findings)
-    assert "snapshot save everything --from n3`" in advice and "recover --survivor n1`" in advice
+    assert "snapshot save everything-20260101-000000 --from n3`" in advice and "recover --survivor n1`" in advice
 
 
 def test_the_diagnosis_names_keys_and_the_check_for_the_journal_does_not():

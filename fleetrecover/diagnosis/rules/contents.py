@@ -187,5 +187,5 @@ def survivor_without_raft_snapshot_finding(survey: Survey, survivor: str | None)
     if not would_new_member_replay_wal(map(survey.node, survey.same_content)):
         return None
     return _DATABASE_WOULD_NOT_SPREAD.build_finding(
-        survivor, advice=save_and_restore_advice(serves=True, source=survivor)
+        survivor, advice=save_and_restore_advice(survey, serves=True, source=survivor)
     )

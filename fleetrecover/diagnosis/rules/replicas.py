@@ -258,7 +258,7 @@ UNLOGGED_WRITES = FindingType(
 )
 
 
-def writes_missing_from_wal_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
+def writes_missing_from_wal_finding(survey: Survey, nodes: Iterable[NodeFacts]) -> Finding | None:
     """Return a finding if a node's database has writes that are not in its WAL.
 
     A manual `--force-new-cluster` truncates the WAL at the stored commit index, which lags behind the applied index, and
@@ -269,7 +269,7 @@ def writes_missing_from_wal_finding(nodes: Iterable[NodeFacts]) -> Finding | Non
     if node is None:
         return None
     start = "" if node.status is not None else _("start {node}'s etcd, then ", node=node.name)
-    advice = start + save_and_restore_advice(serves=node.is_healthy, source=node.name)
+    advice = start + save_and_restore_advice(survey, serves=node.is_healthy, source=node.name)
     return UNLOGGED_WRITES.build_finding(
         node.name, revisions=pluralize(Replica.from_node(node).unlogged_revisions, "revision"), advice=advice
     )
@@ -285,7 +285,7 @@ WAL_RESTARTED = FindingType(
 )
 
 
-def restarted_wal_finding(live: Iterable[NodeFacts]) -> Finding | None:
+def restarted_wal_finding(survey: Survey, live: Iterable[NodeFacts]) -> Finding | None:
     """Return a finding if a healthy member has started a new WAL beside an old database.
 
     etcd serves reads from that database and skips every entry up to its applied index, so no write takes effect until
@@ -295,7 +295,7 @@ def restarted_wal_finding(live: Iterable[NodeFacts]) -> Finding | None:
     for node in live:
         replica = Replica.from_node(node)
         if replica.is_skipping_writes:
-            advice = save_and_restore_advice(serves=True)
+            advice = save_and_restore_advice(survey, serves=True)
             return WAL_RESTARTED.build_finding(node.name, last=replica.last, applied=replica.applied, advice=advice)
     return None
 

@@ -239,13 +239,13 @@ def _stale_membership_advice(kind: _Kind, version: tuple[int, ...], survey: Surv
         return f"`{format_peer_url_update_line(survey, by, [(member.id, member.peer_urls) for member in members])}`"
     if version >= READS:
         if kind.code != GHOST:
-            return save_and_restore_advice(serves=True)
+            return save_and_restore_advice(survey, serves=True)
         named = join_text(_(" or "), (hex_id(member.id) for member in members))
         return _(
             "do not remove {members} (etcdctl member remove): that would crash every etcd. Instead run {advice}, "
             "without the stale member",
             members=named,
-            advice=save_and_restore_advice(serves=True),
+            advice=save_and_restore_advice(survey, serves=True),
         )
     if version >= FIXES_MEMBERSHIP:
         return _("restart etcd one member at a time, then check again with `fleetrecover verify`")

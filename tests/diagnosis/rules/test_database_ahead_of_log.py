@@ -1,5 +1,6 @@
 """A database with revisions that its WAL lacks: no member may be added from that WAL."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -75,8 +76,8 @@ def test_unlogged_revisions_block_a_repair() -> None:
     assert (told.cause.code, told.cause.node) == ("unlogged", "etcd1")
     assert "etcd1's database has 2 revisions missing from its WAL" in told.cause.message
     assert (
-        "snapshot save everything --from etcd1`, then `fleetrecover snapshot restore everything --replace-living`"
-        in told.cause.advice
+        "snapshot save everything-20260102-120000 --from etcd1`, "
+        "then `fleetrecover snapshot restore everything-20260102-120000 --replace-living`" in told.cause.advice
     )
     assert judged(serving(10)).remedy is Remedy.REPAIR
 
@@ -95,7 +96,7 @@ def test_unlogged_revisions_block_a_reset() -> None:
 
 
 def test_unlogged_revisions_leave_a_complete_cluster_healthy() -> None:
-    assert writes_missing_from_wal_finding([serving(10)]) is None
+    assert writes_missing_from_wal_finding(survey(), [serving(10)]) is None
     alone = diagnose(survey(serving(12)), RecoverOptions())
     assert alone.verdict is Verdict.HEALTHY
 
@@ -120,7 +121,9 @@ def test_a_healthy_member_with_an_old_database_and_a_new_wal_is_reported() -> No
         there = serving(9)
         assert there.status is not None
         said = replace(there.status, commit=commit)
-        found = restarted_wal_finding([node(2), replace(there, status=said, db=database(revision, applied=applied))])
+        found = restarted_wal_finding(
+            survey(), [node(2), replace(there, status=said, db=database(revision, applied=applied))]
+        )
         if found is not None:
             assert (found.code, found.node) == ("log-begun-anew", "etcd1")
             assert "--replace-living" in found.advice
@@ -131,3 +134,11 @@ def test_a_healthy_member_with_an_old_database_and_a_new_wal_is_reported() -> No
     assert not told(end + 1, commit=end + 1), "its log was read a moment before"
     assert told(end + 1, commit=end - 5), "what it said was asked a moment before"
     assert not told(end + 1, revision=10), "it takes writes"
+
+
+def test_the_advice_to_save_a_snapshot_never_repeats_a_name() -> None:
+    first = survey(serving(12))
+    second = replace(first, taken_at="2026-01-02T12:00:01.000Z")
+    advised = [writes_missing_from_wal_finding(each, each.nodes).advice for each in (first, second)]
+    names = [re.findall(r"snapshot (?:save|restore) (\S+)", advice) for advice in advised]
+    assert [len(set(each)) for each in names] == [1, 1] and names[0] != names[1]
