@@ -17,7 +17,7 @@ from fleetrecover.model import ARRIVING, WAIT_LONGER, Command, Result
 from fleetrecover.remote import failures
 from fleetrecover.remote.credentials import is_boot_message
 from fleetrecover.remote.reach import Reach, record_connection_stage
-from fleetrecover.remote.script import OPENING, Cutter, Flood, Script, build_batch_script, round_up_timeout
+from fleetrecover.remote.script import OPENING, BatchScript, Cutter, Flood, build_batch_script, round_up_timeout
 from fleetrecover.runtime import manual
 from fleetrecover.shell.login_shell import PLAIN, LoginShell
 
@@ -86,7 +86,7 @@ class Conversation:
 
     def __post_init__(self) -> None:
         self._stretched = [replace(command, timeout=command.timeout * self.stretch) for command in self.commands]
-        self._script: Script = build_batch_script(self._stretched, stdin=self.source is not None)
+        self._script: BatchScript = build_batch_script(self._stretched, stdin=self.source is not None)
         self._moved = 0
         most = [command.most for command in self.commands]
         self._out = Cutter(self._script.nonce, self._write_to_sink if self.sink is not None else None, most)

@@ -76,14 +76,14 @@ OPENING = (
 
 
 @dataclass(frozen=True)
-class Script:
+class BatchScript:
     """One batch, ready to be fed: the text for sh's standard input, and the nonce that its separators bear."""
 
     text: bytes
     nonce: bytes
 
 
-def build_batch_script(commands: Sequence[Command], *, nonce: str | None = None, stdin: bool = False) -> Script:
+def build_batch_script(commands: Sequence[Command], *, nonce: str | None = None, stdin: bool = False) -> BatchScript:
     """Return the script that runs the commands one after another, whatever each of them returns; OPENING goes before it.
 
     With `stdin`, the commands inherit what comes on standard input after the script, instead of /dev/null. A shell may
@@ -100,7 +100,7 @@ def build_batch_script(commands: Sequence[Command], *, nonce: str | None = None,
         call = " ".join([*guard, run, str(index), str(round_up_timeout(command.timeout)), quote(inner)])
         lines.append(f"{_build_program_check(index, command)} && {call}")
     lines += [*(["exit 0"] if stdin else []), "}", ""]
-    return Script("\n".join(lines).encode("utf-8", "surrogateescape"), nonce.encode())
+    return BatchScript("\n".join(lines).encode("utf-8", "surrogateescape"), nonce.encode())
 
 
 def _build_program_check(index: int, command: Command) -> str:

@@ -15,7 +15,7 @@ from hypothesis import given, strategies as st
 from fleetrecover import limits
 from fleetrecover.lab.system import list_all_pids
 from fleetrecover.model import Command
-from fleetrecover.remote.script import OPENING, Cutter, Script, build_batch_script, round_up_timeout
+from fleetrecover.remote.script import OPENING, BatchScript, Cutter, build_batch_script, round_up_timeout
 from fleetrecover.shell.base import TIMED_OUT
 
 SHELLS = {name: path for name in ("dash", "bash", "busybox") if (path := shutil.which(name)) is not None}
@@ -55,9 +55,9 @@ def shell(request: pytest.FixtureRequest, tmp_path: Path) -> Shell:
     return Shell(name, tmp_path / "bin", in_place)
 
 
-def opened(script: Script) -> Script:
+def opened(script: BatchScript) -> BatchScript:
     """The batch as the first one that a shell is fed."""
-    return Script(OPENING.encode() + script.text, script.nonce)
+    return BatchScript(OPENING.encode() + script.text, script.nonce)
 
 
 def run(
@@ -79,7 +79,7 @@ def run(
     return out.codes, out.pieces, err.pieces
 
 
-def _feed(process: subprocess.Popen[bytes], script: Script, stdin: bytes) -> tuple[bytes, bytes]:
+def _feed(process: subprocess.Popen[bytes], script: BatchScript, stdin: bytes) -> tuple[bytes, bytes]:
     """Feed the payload only after the first separator has come, as the conversation does."""
     assert process.stdin and process.stdout
     process.stdin.write(script.text)
