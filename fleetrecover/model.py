@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, Protocol, runtime_checkable
+from typing import IO, Protocol, overload, runtime_checkable
 
 from fleetrecover import bounds, limits
 from fleetrecover.language import _
@@ -136,12 +136,32 @@ class Fleet:
         return cli if kind == "docker" and not posixpath.basename(cli).startswith("podman") else None
 
 
+class Script(str):
+    """Text of POSIX sh in which every value is quoted. Build it with `shell.syntax.sh`: `Script(text)` checks nothing."""
+
+    @overload
+    def __add__(self, other: Script) -> Script: ...
+    @overload
+    def __add__(self, other: str) -> str: ...
+    def __add__(self, other: str) -> str:
+        text = super().__add__(other)
+        return Script(text) if isinstance(other, Script) else text
+
+    def strip(self, chars: str | None = None) -> Script:
+        return Script(super().strip(chars))
+
+    def lstrip(self, chars: str | None = None) -> Script:
+        return Script(super().lstrip(chars))
+
+    def rstrip(self, chars: str | None = None) -> Script:
+        return Script(super().rstrip(chars))
+
+
 @dataclass(frozen=True)
 class Command:
     """One remote command: a POSIX sh script and the limits on its result.
 
-    - `script` is complete and already quoted (build it with `fleetrecover.shell.syntax`). It is sent to `sh` on
-      standard input, so its contents do not appear in the node's process list.
+    - `script` is sent to `sh` on standard input, so its contents do not appear in the node's process list.
     - `shown` is the script with secrets masked, for plans, logs and the journal.
     - `timeout` is in seconds. It is also enforced on the node, so that no process outlives it.
     - `most` is the maximum number of bytes read from each output stream.
@@ -152,7 +172,7 @@ class Command:
     """
 
     name: str
-    script: str
+    script: Script
     timeout: float = limits.COMMAND
     ok_codes: tuple[int, ...] = (0,)
     shown: str = ""

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from typing import Any
 
 from fleetrecover.etcd.pages import MetaPage
-from fleetrecover.model import Result
+from fleetrecover.model import Result, Script
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.shell import (
     activity,
@@ -151,7 +151,7 @@ def _sample(name: str, hint: Any) -> Any:
         return {b"key"}
     if origin is types.UnionType:
         return _sample(name, typing.get_args(hint)[0])
-    simple = {str: "/a b", int: 96, float: 3.0, bool: True, bytes: b"/a"}
+    simple = {str: "/a b", Script: Script(":"), int: 96, float: 3.0, bool: True, bytes: b"/a"}
     return simple[hint] if hint in simple else known[name]
 
 

@@ -190,7 +190,7 @@ def test_the_test_extra_has_every_library_that_a_test_file_imports():
 PURE_LIBRARIES = """
     array base64 binascii bisect collections contextlib contextvars copy crc32c cryptography csv dataclasses
     datetime decimal difflib enum functools hashlib heapq ipaddress itertools json math operator pathlib re shlex struct
-    tomllib traceback types typing unicodedata urllib.parse yaml zlib
+    string.templatelib tomllib traceback types typing unicodedata urllib.parse yaml zlib
     io.BytesIO io.StringIO mmap.mmap mmap.MAP_PRIVATE sqlite3.Connection sys.byteorder sys.intern sys.exc_info
     posixpath.basename posixpath.commonpath posixpath.dirname posixpath.isabs posixpath.join posixpath.normpath
     posixpath.split posixpath.splitext

@@ -68,7 +68,7 @@ def prepare_root_certificate(
         "client-cert-auth": "true",
     }
     return Action.from_lines(
-        "isolated-certificate", lines, shown=_("write a throwaway certificate into {on_host}", on_host=dir_on_host)
+        "isolated-certificate", *lines, shown=_("write a throwaway certificate into {on_host}", on_host=dir_on_host)
     ), flags
 
 

@@ -16,7 +16,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.model import Command, EtcdSettings, Host, Result, Transport
 from fleetrecover.shell.etcdctl import LOGIN, WRONG_PASSWORD, is_denial
-from fleetrecover.shell.syntax import quote
+from fleetrecover.shell.syntax import sh
 from fleetrecover.util.files import read_text
 from fleetrecover.util.secrets import register_secrets
 
@@ -75,7 +75,7 @@ class LoginTransport:
     def _with_login(self, command: Command) -> Command:
         if f"${LOGIN}" not in command.script:
             return command
-        return replace(command, script=f"{LOGIN}={quote(self._login)}\n{command.script}", shown=command.display_text)
+        return replace(command, script=sh(t"{LOGIN}={self._login}", command.script), shown=command.display_text)
 
     def _check_and_redact_result(self, host: Host, command: Command, result: Result) -> Result:
         if f"${LOGIN}" not in command.script:

@@ -11,7 +11,7 @@ from typing import Any, Protocol
 
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Container, Definition, Role
-from fleetrecover.model import Command
+from fleetrecover.model import Command, Script
 from fleetrecover.shell.base import Action, Probe
 from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.shell.paths import RunPaths
@@ -372,7 +372,7 @@ class Instances(Protocol):
         """
         ...
 
-    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
+    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> Script:
         """Return a script that does the same as `exec` for a read-only query, in the fastest way available."""
         ...
 
@@ -382,7 +382,7 @@ class Instances(Protocol):
         """Return the etcdctl client for an instance that is started from this definition under this name."""
         ...
 
-    def in_use_guard(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[Script]:
         """Return script lines that exit with STILL_RUNNING if anything is running that may write below `data` or `wal`."""
         ...
 

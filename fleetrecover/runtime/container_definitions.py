@@ -101,7 +101,7 @@ class ContainerDefinitions:
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
         """Return a no-op, for runtimes whose definition outlives a stopped etcd."""
-        return Action.from_lines("preserve", [":"])
+        return Action.from_lines("preserve", t":")
 
     def autostarting(self, definition: Definition, policy: str) -> Definition:
         return replace(require_container_spec(definition), restart=policy)

@@ -20,7 +20,7 @@ from fleetrecover.errors import Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
 from fleetrecover.language import _
 from fleetrecover.limits import STOP_GRACE
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.runtime import manual, rancher_container
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
@@ -231,7 +231,7 @@ class Containers(ContainerDefinitions):
         given = (word for key, value in environment for word in ("-e", key if value is None else f"{key}={value}"))
         return (self.cli, "exec", *(["-i"] if stdin else []), *given, name, *words)
 
-    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
+    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> Script:
         """Return a script that does the same as `exec`, faster where possible."""
         return containers.exec_via_nsenter(
             self.cli, name, environment, words, join(self.exec(name, environment, words))
@@ -242,7 +242,7 @@ class Containers(ContainerDefinitions):
 
     # --- actions ---
 
-    def in_use_guard(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[Script]:
         """Return script lines that exit with STILL_RUNNING if a running container may write there."""
         return containers.refuse_data_in_use(self.cli, data, wal)
 

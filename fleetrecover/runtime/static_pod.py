@@ -18,7 +18,7 @@ from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
 from fleetrecover.language import _
 from fleetrecover.limits import STOP_GRACE
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.runtime import manual, pod_manifest
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
@@ -246,7 +246,7 @@ class StaticPods(ContainerDefinitions):
         """Return the arguments that run a program with an instance's files and network."""
         return pods.build_pod_exec_argv(name, [(key, value) for key, value in environment if value is not None], words)
 
-    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
+    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> Script:
         """Return `exec` as a script."""
         return join(self.exec(name, environment, words))
 
@@ -256,7 +256,7 @@ class StaticPods(ContainerDefinitions):
 
     # --- actions ---
 
-    def in_use_guard(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[Script]:
         """Return script lines that exit with STILL_RUNNING if an etcd is running on that data."""
         return pods.refuse_etcd_using_data(data, wal)
 

@@ -11,7 +11,7 @@ from fleetrecover.etcd.config import EtcdConfig, local_client_url
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.language import _, format_text
 from fleetrecover.limits import STOP_GRACE
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
@@ -253,7 +253,7 @@ class Systemd(ServiceDefinitions):
         embedded = "/server/tls/etcd/" in (dict(environment).get("ETCDCTL_CACERT") or "")
         return ("sh", "-c", services.IN_SERVER if embedded else services.INSIDE, name, *given, *words)
 
-    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
+    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> Script:
         """Return `exec` as a script."""
         return join(self.exec(name, environment, words))
 
@@ -268,7 +268,7 @@ class Systemd(ServiceDefinitions):
 
     # --- actions ---
 
-    def in_use_guard(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[Script]:
         """Return script lines that exit with STILL_RUNNING if a process has a file open there."""
         return services.refuse_open_data_files(data, wal)
 
@@ -290,7 +290,7 @@ class Systemd(ServiceDefinitions):
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
         """Return a no-op, because a unit still exists after it is stopped."""
-        return Action.from_lines("preserve", [":"])
+        return Action.from_lines("preserve", t":")
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Unblock and start the node's own unit. Fencing never disabled it, so it need not be enabled."""

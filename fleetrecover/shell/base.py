@@ -5,14 +5,15 @@ lock, so a controller that was suspended while another took over can no longer w
 """
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass, replace
+from string.templatelib import Template
 from typing import Self
 
 from fleetrecover import limits
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell import busy
-from fleetrecover.shell.syntax import quote
+from fleetrecover.shell.syntax import sh, sh_lines
 from fleetrecover.util.parsing import parse_or_raise_format_error
 
 WAITING = "waiting"
@@ -82,8 +83,7 @@ class Action:
     def from_lines(
         cls,
         name: str,
-        lines: Sequence[str],
-        *,
+        *lines: Script | Template,
         timeout: float = limits.CHANGE,
         undo: str = "",
         shown: str = "",
@@ -93,8 +93,8 @@ class Action:
 
         Of an item that begins with a comment, such as a long function, only that comment is shown.
         """
-        script = "\n".join(["set -eu", "umask 077", *lines, ""])
-        brief = (line.partition("\n")[0] if line.lstrip().startswith("# ") else line for line in lines)
+        script = sh(t"set -eu", t"umask 077", *lines, t"")
+        brief = (line.partition("\n")[0] if line.lstrip().startswith("# ") else line for line in sh_lines(*lines))
         return cls(Command(name, script, timeout=timeout, shown=shown or "\n".join(brief)), undo, ends_alone)
 
     def with_outline(self, *commands: str) -> Action:
@@ -111,28 +111,26 @@ class Action:
         (see `busy`). The token is checked again after the marker is set, because the lock may have been broken in
         between.
         """
-        held = f"holder=; {{ read -r holder <{quote(f'{lock_dir}/token')}; }} 2>/dev/null || true"
-        mine = f'{held}; [ "$holder" = {quote(token)} ] || '
+        held = t"holder=; {{ read -r holder <{lock_dir + '/token'}; }} 2>/dev/null || true"
+        mine = t'{held}; [ "$holder" = {token} ] || '
         if self.touches_no_data:
-            script = f"{mine}exit {LOST_HOLD}\n{self.command.script}"
+            script = sh(t"{mine}exit {LOST_HOLD}", self.command.script)
             return replace(self.command, script=script, shown=self.command.display_text)
         name, limit = self.command.name, self.command.timeout
-        script = "\n".join(
-            [
-                "umask 077",
-                f"{mine}exit {LOST_HOLD}",
-                *busy.claim_busy_marker(lock_dir, name, limit, refusal_code=BUSY),
-                f'{mine}{{ rm -f "$busy" "$busy.$$"; exit {LOST_HOLD}; }}',
-                *(busy.WITH_THE_CONNECTION if self.ends_alone else ()),
-                "(",
-                self.command.script.rstrip("\n"),
-                ")",
-                "code=$?",
-                *(busy.LET_GO if self.ends_alone else ()),
-                'rm -f "$busy" "$busy.$$"',
-                'exit "$code"',
-                "",
-            ]
+        script = sh(
+            t"umask 077",
+            t"{mine}exit {LOST_HOLD}",
+            *busy.claim_busy_marker(lock_dir, name, limit, refusal_code=BUSY),
+            t'{mine}{{ rm -f "$busy" "$busy.$$"; exit {LOST_HOLD}; }}',
+            *(busy.WITH_THE_CONNECTION if self.ends_alone else ()),
+            t"(",
+            self.command.script.rstrip("\n"),
+            t")",
+            t"code=$?",
+            *(busy.LET_GO if self.ends_alone else ()),
+            t'rm -f "$busy" "$busy.$$"',
+            t'exit "$code"',
+            t"",
         )
         return replace(self.command, script=script, shown=self.command.display_text)
 
@@ -154,9 +152,7 @@ def parse_blocking_action(result: Result) -> Busy | None:
 
 
 def action_with_default_umask(
-    name: str, lines: Sequence[str], *, timeout: float = limits.CHANGE, undo: str = "", shown: str = ""
+    name: str, *lines: Script | Template, timeout: float = limits.CHANGE, undo: str = "", shown: str = ""
 ) -> Action:
     """Like `Action.from_lines`, but with the node's umask, so that systemd and cron can read a schedule's files."""
-    return Action(
-        Command(name, "\n".join(["set -eu", *lines, ""]), timeout=timeout, shown=shown or "\n".join(lines)), undo=undo
-    )
+    return Action(Command(name, sh(t"set -eu", *lines, t""), timeout=timeout, shown=shown or sh(*lines)), undo=undo)

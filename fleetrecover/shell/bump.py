@@ -11,14 +11,14 @@ from fleetrecover import bounds, limits
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bump import Patch
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Action, Probe
 from fleetrecover.shell.codes import NOT_OURS
 from fleetrecover.shell.etcdctl import NEXT_PAGE, Etcdctl
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.shell.seed import DATABASE, SNAP
 from fleetrecover.shell.snapshots import SHA
-from fleetrecover.shell.syntax import flush_path, printf, quote, write_file
+from fleetrecover.shell.syntax import flush_path, printf, quote, sh, write_file
 
 BUMPED = "bumped"
 """The part of a run's directory with the survivor's data after the bump: the source of a reseed of several hosts."""
@@ -35,34 +35,34 @@ PAGE = 50_000
 
 # Pages are read as in `Etcdctl.hash_keys`, but all records go through one hash (descriptor 3), without the repeated first key of
 # each page. The result then does not depend on where the pages end, which changes when a lease expires.
-_RECORDS = r"""records() { { get "$@" && echo '{complete'; } | tr '{' '\n' | awk '
+_RECORDS = Script(r"""records() { { get "$@" && echo '{complete'; } | tr '{' '\n' | awk '
   /^"key":/ {
     if (!index($0, "\"lease\":")) print substr($0, 1, index($0, "}")) | "cat >&3"
     last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
   }
   /^complete$/ { complete = 1 }
   END { if (close("cat >&3") > 0 || !complete) exit 1; print more + 0, last }'; }
-"""
-_PAGES = rf"""  summary=$(records --from-key --limit="$limit" -- "$from") || exit 1
+""")
+_PAGES = rt"""  summary=$(records --from-key --limit="$limit" -- "$from") || exit 1
   set -- $summary
   [ "$1" != 0 ] || break
   last=$2
 {NEXT_PAGE}
 """
 # From 3.7 on, a listing without values shows no lease unless it is sorted by value. The first listing only finds the end.
-_SORTED_PAGES = rf"""  summary=$(records --from-key --limit="$limit" -- "$from" 3>/dev/null) || exit 1
+_SORTED_PAGES = rt"""  summary=$(records --from-key --limit="$limit" -- "$from" 3>/dev/null) || exit 1
   set -- $summary
   [ "$1" != 0 ] || {{ records --sort-by=VALUE --from-key -- "$from" >/dev/null || exit 1; break; }}
   last=$2 begin=${{from:-$(printf '\001')}}
 {NEXT_PAGE}
   records --sort-by=VALUE -- "$begin" "$from" >/dev/null || exit 1
 """
-_SHORTER = r"""count=$(get --from-key --limit=1 -- "" | sed -n 's/.*"count":\([0-9]*\).*/\1/p')
+_SHORTER = Script(r"""count=$(get --from-key --limit=1 -- "" | sed -n 's/.*"count":\([0-9]*\).*/\1/p')
 [ $((${count:-0} / pages)) -ge "$limit" ] || limit=$((${count:-0} / pages + 100))
-"""
-_HASH = r"""awk -F, '
+""")
+_HASH = Script(r"""awk -F, '
   /^complete$/ { print "keys", keys + 0 | "cat >&4"; next }
-  !seen[$1]++ { keys++; print }' | sha"""
+  !seen[$1]++ { keys++; print }' | sha""")
 
 
 @dataclass(frozen=True)
@@ -96,11 +96,11 @@ def hash_unleased_keys(
     if revision:
         words.append(f"--rev={revision}")
     get = ctl.format_command_line(words, timeout=limits.HASH)
-    body, order = (_SORTED_PAGES, "LC_ALL=C sort | ") if from_index and not values else (_PAGES, "")
-    script = (
-        f'{SHA}get() {{ {get} "$@"; }}\n{_RECORDS}limit={page} pages={pages} from=\n{_SHORTER if pages > 1 else ""}'
+    body, order = (_SORTED_PAGES, t"LC_ALL=C sort | ") if from_index and not values else (_PAGES, t"")
+    script = sh(
+        t'{SHA}get() {{ {get} "$@"; }}\n{_RECORDS}limit={page} pages={pages} from=\n{_SHORTER if pages > 1 else t""}'
     )
-    script += f"{{ {{ while :; do\n{body}done; echo complete; }} 3>&1 | {order}{_HASH}; }} 4>&1\n"
+    script += sh(t"{{ {{ while :; do\n{body}done; echo complete; }} 3>&1 | {order}{_HASH}; }} 4>&1\n")
     shown = f"{get} --from-key --limit={page} KEY | sha256sum  # all pages\n"
 
     def parse(result: Result) -> KeyDigest:
@@ -119,13 +119,13 @@ def write_bump_record(paths: RunPaths, part: str, record: Mapping[str, object]) 
     """Write RECORD into a copy."""
     path = posixpath.join(paths.path_of(part), RECORD)
     return Action.from_lines(
-        "bump-record", [write_file(path, json.dumps(record).encode())], shown=_("write {path}", path=path)
+        "bump-record", write_file(path, json.dumps(record).encode()), shown=_("write {path}", path=path)
     )
 
 
 def read_bump_record(paths: RunPaths) -> Probe[Any]:
     """Read the RECORD of a finished copy. Fails if there is none."""
-    script = f"cat {quote(posixpath.join(paths.path_of(BUMPED), RECORD))}\n"
+    script = sh(t"cat {posixpath.join(paths.path_of(BUMPED), RECORD)}\n")
     return Probe(Command("bump-record", script, timeout=limits.PEEK), lambda result: json.loads(result.text))
 
 
@@ -141,7 +141,7 @@ def read_latest_snap_index(paths: RunPaths, part: str) -> Probe[int]:
         indexes = re.findall(r"^[0-9a-f]{16}-([0-9a-f]{16})\.snap$", result.text, re.MULTILINE)
         return max((int(index, 16) for index in indexes), default=0)
 
-    script = f"ls {quote(directory)} || exit 1\n{flush_path(directory)}\n"
+    script = sh(t"ls {directory} || exit 1\n{flush_path(directory)}\n")
     return Probe(Command("bump-snapshots", script, timeout=limits.SETTLED), parse)
 
 
@@ -149,13 +149,15 @@ def patch_database(paths: RunPaths, part: str, patches: Sequence[Patch]) -> Acti
     """Write patches into the database of a copy whose etcd is stopped."""
     database = posixpath.join(paths.path_of(part), DATABASE)
     writes = (
-        f"{{ {printf(patch.data)}; }} | dd of={quote(database)} bs=1 seek={patch.offset} conv=notrunc 2>/dev/null"
+        sh(t"{{ {printf(patch.data)}; }} | dd of={database} bs=1 seek={patch.offset} conv=notrunc 2>/dev/null")
         for patch in patches
     )
     return Action.from_lines(
         "bump-database",
         # A link could lead to the original.
-        [f"[ -f {quote(database)} ] && [ ! -L {quote(database)} ] || exit {NOT_OURS}", *writes, flush_path(database)],
+        t"[ -f {database} ] && [ ! -L {database} ] || exit {NOT_OURS}",
+        *writes,
+        flush_path(database),
         timeout=limits.SETTLED,
         undo=_("only the copy is changed"),
         shown=describe_database_patch(paths, part),

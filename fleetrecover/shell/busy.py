@@ -9,59 +9,60 @@ previous version stored `PID-BORN` in hold/busy, which is also checked.
 
 import math
 import posixpath
-from collections.abc import Sequence
+import re
 
+from fleetrecover.model import Script
 from fleetrecover.shell.environment import LOGIN
-from fleetrecover.shell.syntax import quote
+from fleetrecover.shell.syntax import sh_lines
 
 LONGEST = 8 * 3600
 """The longest wait for a running script, in seconds."""
 GRACE = 10
 """Seconds allowed for a script to exit after its time limit."""
 
-_FUNCTIONS = (
+_FUNCTIONS = sh_lines(
     # Shell builtins only, because every write begins with these. A zombie counts as exited.
-    "born() {",
-    '  { read -r stat <"/proc/$1/stat"; } 2>/dev/null || return 0',
-    "  # shellcheck disable=SC2086",
-    '  set -- ${stat##*") "}',
-    '  case ${1:-Z} in Z|X) ;; *) printf %s "${20:-}" ;; esac',
-    "}",
-    "boot=",
-    "{ read -r boot </proc/sys/kernel/random/boot_id; } 2>/dev/null || true",
-    "up() {",
-    "  now=0.0",
-    "  { read -r now _ </proc/uptime; } 2>/dev/null || true",
-    '  printf %s "${now%%.*}"',
-    "}",
+    t"born() {{",
+    t'  {{ read -r stat <"/proc/$1/stat"; }} 2>/dev/null || return 0',
+    t"  # shellcheck disable=SC2086",
+    t'  set -- ${{stat##*") "}}',
+    t'  case ${{1:-Z}} in Z|X) ;; *) printf %s "${{20:-}}" ;; esac',
+    t"}}",
+    t"boot=",
+    t"{{ read -r boot </proc/sys/kernel/random/boot_id; }} 2>/dev/null || true",
+    t"up() {{",
+    t"  now=0.0",
+    t"  {{ read -r now _ </proc/uptime; }} 2>/dev/null || true",
+    t'  printf %s "${{now%%.*}}"',
+    t"}}",
     # $1: a marker's line. Succeeds if its process is alive.
-    "lives() {",
-    "  # shellcheck disable=SC2086",
-    "  set -- $1",
-    '  [ -n "${1:-}" ] || return 1',
-    '  [ -z "${2:-}" ] || [ -z "$boot" ] || [ "$2" = "$boot" ] || return 1',
-    '  [ -n "${1##*-}" ] && [ "$(born "${1%%-*}")" = "${1##*-}" ]',
-    "}",
+    t"lives() {{",
+    t"  # shellcheck disable=SC2086",
+    t"  set -- $1",
+    t'  [ -n "${{1:-}}" ] || return 1',
+    t'  [ -z "${{2:-}}" ] || [ -z "$boot" ] || [ "$2" = "$boot" ] || return 1',
+    t'  [ -n "${{1##*-}}" ] && [ "$(born "${{1%%-*}}")" = "${{1##*-}}" ]',
+    t"}}",
     # $1: a marker's line. Prints the seconds that its process has left.
-    "left() {",
-    "  # shellcheck disable=SC2086",
-    "  set -- $1",
-    f"  more=$(( ${{3:-$(up)}} + ${{4:-120}} + {GRACE} - $(up) ))",
-    '  if [ "$more" -gt 0 ]; then echo "$more"; else echo 1; fi',
-    "}",
+    t"left() {{",
+    t"  # shellcheck disable=SC2086",
+    t"  set -- $1",
+    t"  more=$(( ${{3:-$(up)}} + ${{4:-120}} + {GRACE} - $(up) ))",
+    t'  if [ "$more" -gt 0 ]; then echo "$more"; else echo 1; fi',
+    t"}}",
     # $1: a stale marker, $2: its content. Removes it. The right to do so is itself a file that only one process can
     # create, so the marker cannot be replaced between the comparison and the removal.
-    "oust() {",
-    '  if ln "$busy.$$" "$1.${2%% *}" 2>/dev/null; then',
-    '    [ "$(cat "$1" 2>/dev/null)" != "$2" ] || rm -f "$1"',
-    '    rm -f "$1.${2%% *}"',
-    "    return 0",
-    "  fi",
-    '  set -- "$1.${2%% *}"',
-    '  set -- "$1" "$(cat "$1" 2>/dev/null)"',
-    '  if [ -z "$2" ]; then return 0; fi',
-    '  if lives "$2"; then sleep 1; else oust "$1" "$2"; fi',
-    "}",
+    t"oust() {{",
+    t'  if ln "$busy.$$" "$1.${{2%% *}}" 2>/dev/null; then',
+    t'    [ "$(cat "$1" 2>/dev/null)" != "$2" ] || rm -f "$1"',
+    t'    rm -f "$1.${{2%% *}}"',
+    t"    return 0",
+    t"  fi",
+    t'  set -- "$1.${{2%% *}}"',
+    t'  set -- "$1" "$(cat "$1" 2>/dev/null)"',
+    t'  if [ -z "$2" ]; then return 0; fi',
+    t'  if lives "$2"; then sleep 1; else oust "$1" "$2"; fi',
+    t"}}",
 )
 
 
@@ -75,79 +76,79 @@ def legacy_busy_marker_path(lock_dir: str) -> str:
     return posixpath.join(lock_dir, "busy")
 
 
-def claim_busy_marker(lock_dir: str, name: str, limit: float, *, refusal_code: int) -> list[str]:
+def claim_busy_marker(lock_dir: str, name: str, limit: float, *, refusal_code: int) -> list[Script]:
     """Return lines that set the marker for this shell, or exit with `refusal_code` if another script is running.
 
     They leave `$busy` and its hard link `$busy.$$`, which the caller must remove at the end. If two scripts race, only
     one sets the marker, and only one removes a stale marker.
     """
-    word = "".join(char if char.isalnum() or char in "._-" else "-" for char in name)[:60] or "command"
-    return [
+    word = Script(re.sub(r"[^\w.-]", "-", name)[:60] or "command")  # nothing in it is special to sh
+    return sh_lines(
         *_FUNCTIONS,
-        f"busy={quote(busy_marker_path(lock_dir))}",
-        f'me="$$-$(born $$) ${{boot:--}} $(up) {math.ceil(limit)} {word}"',
-        "other() {",
-        '  name=$(printf %s "${1##* }" | tr -cd "A-Za-z0-9._-")',
-        '  printf "busy: %s, at most %s s more\\n" "${name:-command}" "$(left "$1")" >&2',
-        f"  exit {refusal_code}",
-        "}",
-        "old=",
-        f"{{ read -r old <{quote(legacy_busy_marker_path(lock_dir))}; }} 2>/dev/null || true",
-        'if lives "$old"; then other "$old - $(up) 120 command"; fi',
+        t"busy={busy_marker_path(lock_dir)}",
+        t'me="$$-$(born $$) ${{boot:--}} $(up) {math.ceil(limit)} {word}"',
+        t"other() {{",
+        t'  name=$(printf %s "${{1##* }}" | tr -cd "A-Za-z0-9._-")',
+        t'  printf "busy: %s, at most %s s more\\n" "${{name:-command}}" "$(left "$1")" >&2',
+        t"  exit {refusal_code}",
+        t"}}",
+        t"old=",
+        t"{{ read -r old <{legacy_busy_marker_path(lock_dir)}; }} 2>/dev/null || true",
+        t'if lives "$old"; then other "$old - $(up) 120 command"; fi',
         # Writing and then linking makes the marker appear atomically with its content, and only one link can succeed.
-        'echo "$me" > "$busy.$$" || exit 1',
-        "tries=0",
-        'until ln "$busy.$$" "$busy" 2>/dev/null; do',
-        "  tries=$((tries + 1))",
-        '  if [ "$tries" -gt 9 ]; then echo "$busy cannot be made" >&2; rm -f "$busy.$$"; exit 1; fi',
-        '  found=$(cat "$busy" 2>/dev/null) || continue',
-        '  if lives "$found"; then rm -f "$busy.$$"; other "$found"; fi',
-        '  oust "$busy" "$found"',
-        "done",
-    ]
+        t'echo "$me" > "$busy.$$" || exit 1',
+        t"tries=0",
+        t'until ln "$busy.$$" "$busy" 2>/dev/null; do',
+        t"  tries=$((tries + 1))",
+        t'  if [ "$tries" -gt 9 ]; then echo "$busy cannot be made" >&2; rm -f "$busy.$$"; exit 1; fi',
+        t'  found=$(cat "$busy" 2>/dev/null) || continue',
+        t'  if lives "$found"; then rm -f "$busy.$$"; other "$found"; fi',
+        t'  oust "$busy" "$found"',
+        t"done",
+    )
 
 
-def clear_stale_marker(backup_root: str, lock_dir: str) -> list[str]:
+def clear_stale_marker(backup_root: str, lock_dir: str) -> list[Script]:
     """Return lines that remove a stale marker, and preserve a live old-format marker before its lock is removed."""
-    mark, old = quote(posixpath.join(backup_root, "busy")), quote(legacy_busy_marker_path(lock_dir))
-    return [
+    mark, old = posixpath.join(backup_root, "busy"), legacy_busy_marker_path(lock_dir)
+    return sh_lines(
         *_FUNCTIONS,
-        f"busy={mark}",
-        f"old=$(cat {old} 2>/dev/null) || old=",
-        'if lives "$old" && [ ! -e "$busy" ]; then echo "$old ${boot:--} $(up) 120 command" > "$busy"; fi',
-        'found=$(cat "$busy" 2>/dev/null) || found=',
-        'if [ -n "$found" ] && ! lives "$found"; then',
-        '  echo "$$-$(born $$) ${boot:--} $(up) 1 clear" > "$busy.$$" && oust "$busy" "$found"',
-        "fi",
-        'if [ ! -e "$busy" ]; then rm -f "$busy".*; fi',
-    ]
+        t"busy={mark}",
+        t"old=$(cat {old} 2>/dev/null) || old=",
+        t'if lives "$old" && [ ! -e "$busy" ]; then echo "$old ${{boot:--}} $(up) 120 command" > "$busy"; fi',
+        t'found=$(cat "$busy" 2>/dev/null) || found=',
+        t'if [ -n "$found" ] && ! lives "$found"; then',
+        t'  echo "$$-$(born $$) ${{boot:--}} $(up) 1 clear" > "$busy.$$" && oust "$busy" "$found"',
+        t"fi",
+        t'if [ ! -e "$busy" ]; then rm -f "$busy".*; fi',
+    )
 
 
-WITH_THE_CONNECTION: Sequence[str] = (
-    "kin() {",
-    '  { read -r stat <"/proc/$1/stat"; } 2>/dev/null || stat=',
-    "  # shellcheck disable=SC2086",
-    '  set -- ${stat##*") "}',
-    "  parent=${2:-1} group=${3:-}",
-    "}",
+WITH_THE_CONNECTION = sh_lines(
+    t"kin() {{",
+    t'  {{ read -r stat <"/proc/$1/stat"; }} 2>/dev/null || stat=',
+    t"  # shellcheck disable=SC2086",
+    t'  set -- ${{stat##*") "}}',
+    t"  parent=${{2:-1}} group=${{3:-}}",
+    t"}}",
     # The script has its own process group (setsid). The connection's sshd process is its ancestor or, for a shell
     # started through the container runtime, the ancestor of the runtime's client.
-    f"sshd=${{{LOGIN}:-$$}}",
-    'while [ "$sshd" -gt 1 ]; do',
-    '  kin "$sshd"',
-    '  case $stat in "$sshd (sshd"*) break ;; esac',
-    "  sshd=$parent",
-    "done",
-    "kin $$",
-    "watcher=",
-    'if [ "$sshd" -gt 1 ] && [ "$group" = $$ ]; then',
-    '  since=$(born "$sshd")',
-    "  {",
-    '    while sleep 2; do [ "$(born "$sshd")" = "$since" ] || kill -TERM "-$group"; done',
-    "  } </dev/null >/dev/null 2>&1 3<&- 4>&- &",
-    "  watcher=$!",
-    "fi",
+    t"sshd=${{{LOGIN}:-$$}}",
+    t'while [ "$sshd" -gt 1 ]; do',
+    t'  kin "$sshd"',
+    t'  case $stat in "$sshd (sshd"*) break ;; esac',
+    t"  sshd=$parent",
+    t"done",
+    t"kin $$",
+    t"watcher=",
+    t'if [ "$sshd" -gt 1 ] && [ "$group" = $$ ]; then',
+    t'  since=$(born "$sshd")',
+    t"  {{",
+    t'    while sleep 2; do [ "$(born "$sshd")" = "$since" ] || kill -TERM "-$group"; done',
+    t"  }} </dev/null >/dev/null 2>&1 3<&- 4>&- &",
+    t"  watcher=$!",
+    t"fi",
 )
 """Lines that kill the script and its children soon after its SSH connection is gone."""
 
-LET_GO: Sequence[str] = ('[ -z "$watcher" ] || kill "$watcher" 2>/dev/null || true',)
+LET_GO = sh_lines(t'[ -z "$watcher" ] || kill "$watcher" 2>/dev/null || true')

@@ -13,7 +13,7 @@ from fleetrecover.shell import pods
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.evidence import MAX_CERTIFICATE, CertificateBytes, CertificateFiles
 from fleetrecover.shell.kubernetes import FIND_PROCESS
-from fleetrecover.shell.syntax import join, load_node_script, quote
+from fleetrecover.shell.syntax import join, load_node_script, sh
 from fleetrecover.systemd.unit import UnitSpec
 
 KUBEADM_DIRECTORY = "/etc/kubernetes/"
@@ -43,13 +43,13 @@ _ETCD_POD = re.compile(r'kube-system/etcd-|"etcd-[^"_ ]*_kube-system')
 _LOG_HEADER = re.compile(r'^[EF]\d{4} [^\]]*\] |^time="[^"]*" level=\w+ msg=')
 
 # Field 22 of /proc/PID/stat is the start, in hundredths of a second since the boot (proc(5)).
-_STARTED = f"""{FIND_PROCESS}started() {{
+_STARTED = sh(t"""{FIND_PROCESS}started() {{
   process=$(host_process "$1")
   [ -n "$process" ] || return 0
   awk '/^btime / {{ boot = $2 }} FILENAME != "/proc/stat" {{ printf "%.0f\\n", boot + int($22 / 100) + 1 }}' \\
     /proc/stat "$process/stat" 2>/dev/null
 }}
-"""
+""")
 """`started NAME` prints when a process started, in epoch seconds and never too early; nothing if there is none."""
 
 _DYNAMIC_USER = re.compile(r"^\s*DynamicUser\s*=\s*(yes|true|on|1)\b", re.MULTILINE | re.IGNORECASE)
@@ -61,7 +61,7 @@ def read_launcher_state(units: Sequence[str], *, of_kubelet: bool = False) -> Pr
 
     With `of_kubelet`, the container engine that the kubelet uses comes first: a Docker host has containerd's unit, too.
     """
-    script = pods.ENGINE_UNIT if of_kubelet else "unit=\n"
+    script = sh(pods.ENGINE_UNIT if of_kubelet else t"unit=\n")
     script += load_node_script(
         "unit-state.sh", FR_UNITS=" ".join(units), FR_SECONDS=int(limits.JUST_STARTED), FR_LINES=_LOG_LINES
     )
@@ -79,8 +79,8 @@ def read_launcher_state(units: Sequence[str], *, of_kubelet: bool = False) -> Pr
 
 def read_rke2_kubelet_error(server: str) -> Probe[str]:
     """Read the last error of the kubelet that RKE2 starts, which logs to a file beside the directory `server`."""
-    log = quote(posixpath.join(posixpath.dirname(server), "agent/logs/kubelet.log"))
-    command = Command("kubelet-log", f"tail -n {_LOG_LINES} {log} | cut -c 1-1000\n", timeout=limits.PEEK)
+    log = posixpath.join(posixpath.dirname(server), "agent/logs/kubelet.log")
+    command = Command("kubelet-log", sh(t"tail -n {_LOG_LINES} {log} | cut -c 1-1000\n"), timeout=limits.PEEK)
     return Probe(command, lambda result: _find_last_unit_error("failing", result.text.splitlines()))
 
 
@@ -115,13 +115,13 @@ def read_pod_setup() -> Probe[PodSetup | None]:
 
 def probe_changed_since_start(files: Sequence[str], started: float | None = None) -> Probe[bool]:
     """Read whether one of the files has changed since etcd `started` (epoch seconds), or else since its process did."""
-    start = "$(started etcd)" if started is None else int(started)
+    start = t"$(started etcd)" if started is None else t"{int(started)}"
     # The inode's time also shows a file that was moved or copied into place with its old modification time.
-    script = (
-        f"{_STARTED}start={start}\n"
-        f"for at in $(stat -L -c %Z -- {join(files)} 2>/dev/null); do\n"
-        '  if [ "$at" -gt "${start:-$at}" ] && [ "$at" -le "$(date +%s)" ]; then echo changed; fi\n'
-        "done\n"
+    script = sh(
+        t"{_STARTED}start={start}\n"
+        t"for at in $(stat -L -c %Z -- {join(files)} 2>/dev/null); do\n"
+        t'  if [ "$at" -gt "${{start:-$at}}" ] && [ "$at" -le "$(date +%s)" ]; then echo changed; fi\n'
+        t"done\n"
     )
     return Probe(Command("changed-files", script, timeout=limits.PEEK), lambda result: "changed" in result.text)
 
@@ -175,14 +175,14 @@ def find_missing_user(instance: Container) -> Probe[str] | None:
     if name in ("", "root") or name.isdecimal():
         return None
     # The probe fails if no user at all can be looked up.
-    script = f"id -u root >/dev/null || exit 1\nid -u {quote(name)} >/dev/null 2>&1 || echo missing\n"
+    script = sh(t"id -u root >/dev/null || exit 1\nid -u {name} >/dev/null 2>&1 || echo missing\n")
     return Probe(Command("etcd-user", script, timeout=limits.PEEK), lambda result: name if result.text.strip() else "")
 
 
 def probe_address_unreachable(address: str, port: int) -> Probe[bool]:
     """Read whether nothing at all answers at an address. A refusal is an answer, and a failure to try proves nothing."""
-    script = (
-        f"said=$(LC_ALL=C timeout {limits.PORT} bash -c 'exec 3<>\"/dev/tcp/$0/$1\"' {quote(address)} {port} 2>&1)\n"
-        'case $?:$said in 124:* | *"No route"* | *unreachable*) echo nowhere ;; esac\n'
+    script = sh(
+        t"said=$(LC_ALL=C timeout {limits.PORT} bash -c 'exec 3<>\"/dev/tcp/$0/$1\"' {address} {port} 2>&1)\n"
+        t'case $?:$said in 124:* | *"No route"* | *unreachable*) echo nowhere ;; esac\n'
     )
     return Probe(Command("own-address", script, timeout=limits.PORTS + limits.PORT), lambda r: "nowhere" in r.text)

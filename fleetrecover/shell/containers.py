@@ -8,6 +8,7 @@ import posixpath
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from string.templatelib import Template
 from typing import Any
 
 from fleetrecover import bounds, limits
@@ -15,7 +16,7 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd.wrappers import EtcdProcess
 from fleetrecover.facts import RUN_LABEL
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell import wal_dir
 from fleetrecover.shell.base import Action, Probe
 from fleetrecover.shell.codes import NAME_TAKEN, STILL_RUNNING
@@ -23,14 +24,14 @@ from fleetrecover.shell.data_users import refuse_containers_on_data
 from fleetrecover.shell.environment import HELPER_LABEL, ONE_THREAD
 from fleetrecover.shell.inspect import parse_inspect_output
 from fleetrecover.shell.paths import RunPaths
-from fleetrecover.shell.syntax import flush_path, join, quote
+from fleetrecover.shell.syntax import flush_path, join, quote, sh, sh_lines
 from fleetrecover.util.parsing import parse_json_object
 
 
 def read_runtime_version(cli: str) -> Probe[str]:
     """Read the container runtime's version. Fails if its daemon does not respond."""
     side = "Client" if posixpath.basename(cli).startswith("podman") else "Server"
-    script = f"{ONE_THREAD} {quote(cli)} version --format '{{{{.{side}.Version}}}}'\n"
+    script = sh(t"{ONE_THREAD} {cli} version --format '{{{{.{side}.Version}}}}'\n")
     return Probe(Command("cli-version", script, timeout=limits.PEEK), lambda r: r.text.strip())
 
 
@@ -50,7 +51,7 @@ def _extract_inspect_json(result: Result) -> str:
     return result.text or ("" if result.exit_code == PODMANS else "[]")
 
 
-_RANCHER = "-e /rancher: -e ' \"entrypoint.sh'"
+_RANCHER = sh(t"-e /rancher: -e ' \"entrypoint.sh'")
 """Matches Rancher's single container by its image, or by its command if the tag has moved."""
 _IDS_WITHOUT_WORKLOADS = (
     r"$1 ~ /^[0-9a-f]+$/ && ($0 !~ /io\.kubernetes\.pod\.uid[=:][0-9a-f]+-/"
@@ -66,21 +67,21 @@ def inspect_etcd_containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any
     the flag `Unseen`.
     """
     # Runtimes format labels differently, but all print a label's full name.
-    template = quote("{{.ID}} {{.Image}} {{.Names}} {{.Command}} {{.Labels}}")
-    script = (
-        f"export {ONE_THREAD}\n"
-        f"listed=$({quote(cli)} ps -a --no-trunc --format {template}) || exit 1\n"
-        f"ids=$(printf '%s\\n' \"$listed\" | grep -i -F -e etcd -e {quote(name)} -e {RUN_LABEL} {_RANCHER}"
-        f" | NAME={quote(name)} awk {quote(_IDS_WITHOUT_WORKLOADS)})\n"
-        f"[ -n \"$ids\" ] || {{ echo '[]'; exit 0; }}\n"
-        f"{quote(cli)} inspect --type container $ids && code=0 || code=$?\n"
+    template = "{{.ID}} {{.Image}} {{.Names}} {{.Command}} {{.Labels}}"
+    script = sh(
+        t"export {ONE_THREAD}\n"
+        t"listed=$({cli} ps -a --no-trunc --format {template}) || exit 1\n"
+        t"ids=$(printf '%s\\n' \"$listed\" | grep -i -F -e etcd -e {name} -e {RUN_LABEL} {_RANCHER}"
+        t" | NAME={name} awk {_IDS_WITHOUT_WORKLOADS})\n"
+        t"[ -n \"$ids\" ] || {{ echo '[]'; exit 0; }}\n"
+        t"{cli} inspect --type container $ids && code=0 || code=$?\n"
         # After the documents, list the containers that have processes.
         # BusyBox before 1.32 does not split a pattern at newlines, so each id gets its own -e.
-        "patterns=$(printf -- '-e %s ' $ids)\n"
-        "runs=$(grep -hsF $patterns /proc/[0-9]*/cgroup"
-        " | grep -oE '(/|docker-|libpod-)[0-9a-f]{64}' | sort -u) || :\n"
-        f"printf '%s\\n' \"{RUNS}$runs\"\n"
-        'exit "$code"\n'
+        t"patterns=$(printf -- '-e %s ' $ids)\n"
+        t"runs=$(grep -hsF $patterns /proc/[0-9]*/cgroup"
+        t" | grep -oE '(/|docker-|libpod-)[0-9a-f]{{64}}' | sort -u) || :\n"
+        t"printf '%s\\n' \"{RUNS}$runs\"\n"
+        t'exit "$code"\n'
     )
 
     def parse(result: Result) -> tuple[Mapping[str, Any], ...]:
@@ -92,7 +93,7 @@ def inspect_etcd_containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any
     return Probe(Command("containers", script, timeout=limits.LISTING, ok_codes=INSPECT_EXIT_CODES), parse)
 
 
-RUNS = "runs: "
+RUNS = sh(t"runs: ")
 ID = 64
 """Hexadecimal digits of a container's id."""
 
@@ -113,8 +114,8 @@ def _is_root_helper(doc: Mapping[str, Any]) -> bool:
 
 def inspect_images(cli: str, ids: Sequence[str]) -> Probe[dict[str, Mapping[str, Any]]]:
     """Inspect images by id. Missing images are left out."""
-    wanted = " ".join(quote(image) for image in ids)
-    script = f"{ONE_THREAD} {quote(cli)} inspect --type image {wanted}\n" if ids else "echo '[]'\n"
+    wanted = join(ids)
+    script = sh(t"{ONE_THREAD} {cli} inspect --type image {wanted}\n" if ids else t"echo '[]'\n")
 
     def parse(result: Result) -> dict[str, Mapping[str, Any]]:
         found = parse_inspect_output(_extract_inspect_json(result), "image inspect")
@@ -125,7 +126,7 @@ def inspect_images(cli: str, ids: Sequence[str]) -> Probe[dict[str, Mapping[str,
 
 def read_engine_info(cli: str) -> Probe[dict[str, Any] | None]:
     """Read the runtime's `info`, which has its defaults, or None if there is none. Podman's has another shape."""
-    script = f"{quote(cli)} info --format '{{{{json .}}}}' 2>/dev/null\n"
+    script = sh(t"{cli} info --format '{{{{json .}}}}' 2>/dev/null\n")
 
     def parse(result: Result) -> dict[str, Any] | None:
         try:
@@ -141,7 +142,7 @@ _ETCD_IMAGE = re.compile(r"(?:\w[\w.:/-]*[/-])?etcd:\w[\w.-]*", re.ASCII)
 
 def read_image_id(cli: str, reference: str) -> Probe[str | None]:
     """Read the id of an image on the node, or None if it is missing."""
-    script = f"{quote(cli)} inspect --type image {quote(reference)}\n"
+    script = sh(t"{cli} inspect --type image {reference}\n")
 
     def parse(result: Result) -> str | None:
         found = parse_inspect_output(_extract_inspect_json(result), "image inspect")
@@ -152,7 +153,7 @@ def read_image_id(cli: str, reference: str) -> Probe[str | None]:
 
 def list_etcd_images(cli: str) -> Probe[tuple[str, ...]]:
     """List the node's images whose name ends in "etcd", each as NAME:TAG."""
-    script = f"{quote(cli)} images --format '{{{{.Repository}}}}:{{{{.Tag}}}}'\n"
+    script = sh(t"{cli} images --format '{{{{.Repository}}}}:{{{{.Tag}}}}'\n")
 
     def parse(result: Result) -> tuple[str, ...]:
         return tuple(line for line in result.text.splitlines() if _ETCD_IMAGE.fullmatch(line))
@@ -162,11 +163,10 @@ def list_etcd_images(cli: str) -> Probe[tuple[str, ...]]:
 
 def find_missing_networks(cli: str, names: Sequence[str]) -> Probe[tuple[str, ...]]:
     """Read which of these networks the node lacks. A swarm's worker sees an overlay only once it is used, so it lacks none."""
-    docker = quote(cli)
-    script = (
-        f"{docker} network ls >/dev/null || exit 1\n"
-        f"[ \"$({docker} info -f '{{{{.Swarm.LocalNodeState}}}}' 2>/dev/null)\" != active ] || exit 0\n"
-        f'for name in {join(names)}; do {docker} network inspect "$name" >/dev/null 2>&1 || echo "$name"; done\n'
+    script = sh(
+        t"{cli} network ls >/dev/null || exit 1\n"
+        t"[ \"$({cli} info -f '{{{{.Swarm.LocalNodeState}}}}' 2>/dev/null)\" != active ] || exit 0\n"
+        t'for name in {join(names)}; do {cli} network inspect "$name" >/dev/null 2>&1 || echo "$name"; done\n'
     )
 
     def parse(result: Result) -> tuple[str, ...]:
@@ -177,7 +177,7 @@ def find_missing_networks(cli: str, names: Sequence[str]) -> Probe[tuple[str, ..
 
 def inspect_container(cli: str, name: str) -> Probe[dict[str, Any] | None]:
     """Inspect one container (state, restart policy, id, labels). The result is None if it does not exist."""
-    script = f"{quote(cli)} inspect --type container {quote(name)}\n"
+    script = sh(t"{cli} inspect --type container {name}\n")
 
     def parse(result: Result) -> dict[str, Any] | None:
         found = parse_inspect_output(_extract_inspect_json(result), "inspect")
@@ -188,21 +188,21 @@ def inspect_container(cli: str, name: str) -> Probe[dict[str, Any] | None]:
 
 def read_container_logs(cli: str, name: str, lines: int = 15) -> Probe[str]:
     """Read the last lines of a container's log, each after its time."""
-    script = f"{quote(cli)} logs --tail {lines} --timestamps {quote(name)} 2>&1\n"
+    script = sh(t"{cli} logs --tail {lines} --timestamps {name} 2>&1\n")
     return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=INSPECT_EXIT_CODES), lambda r: r.text)
 
 
 def read_etcd_process(container_id: str) -> Probe[EtcdProcess | None]:
     """Read how a container's etcd was started; None if it does not run, or the login user may not read that."""
-    script = f"""for p in $(pgrep -x etcd 2>/dev/null); do
-  grep -qsF {quote(container_id)} "/proc/$p/cgroup" || continue
+    script = sh(t"""for p in $(pgrep -x etcd 2>/dev/null); do
+  grep -qsF {container_id} "/proc/$p/cgroup" || continue
   readlink "/proc/$p/cwd" || continue
   tr '\\n\\0' ' \\n' <"/proc/$p/cmdline" | sed 's/^/argument /'
   tr '\\n\\0' ' \\n' <"/proc/$p/environ" | sed -n '/^[^=]*PASSWORD/d; s/^ETCD_/variable &/p'
   break
 done
 true
-"""
+""")
 
     def parse(result: Result) -> EtcdProcess | None:
         directory, *lines = result.text.split("\n")
@@ -223,51 +223,48 @@ _FULL_ID = re.compile("[0-9a-f]{64}")
 
 
 def exec_via_nsenter(
-    cli: str, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str], fallback_command: str
-) -> str:
+    cli: str, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str], fallback_command: Script
+) -> Script:
     """Return a script equivalent to `fallback_command` (`CLI exec NAME PROGRAM …`) that takes a third of the time.
 
     It finds a process of the container and runs the program in its mount and network namespaces. It falls back to
     `fallback_command` if the process or program is missing, or if the container's environment sets the etcd user.
     """
-    program = f"/usr/local/bin/{words[0]}"  # the location in etcd's and RKE's images
-    process = f"{quote(cli)} inspect --type container --format '{{{{.State.Pid}}}}' {quote(name)} 2>/dev/null"
+    program = t"/usr/local/bin/{words[0]}"  # the location in etcd's and RKE's images
+    process = sh(t"{cli} inspect --type container --format '{{{{.State.Pid}}}}' {name} 2>/dev/null")
     if _FULL_ID.fullmatch(name):
         # Each runtime names the cgroup like this. The monitor's cgroup also has the id, but with another prefix.
-        process = f"grep -lsE '/(docker-|libpod-)?{name}' /proc/[0-9]*/cgroup"
+        process = sh(t"grep -lsE '/(docker-|libpod-)?{name}' /proc/[0-9]*/cgroup")
     given = join(f"{key}={value}" for key, value in environment if value)
-    return f"""p=$({process}) || :
+    return sh(t"""p=$({process}) || :
 p=${{p#/proc/}}; p=${{p%%/*}}
 n=$(command -v nsenter) || n=
 if [ "${{p:-0}}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root{program}" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
   exec env -i {ONE_THREAD} {given} "$n" -t "$p" -m -n -r -- {program} {join(words[1:])}
 fi
 exec {fallback_command}
-"""
+""")
 
 
 def record_containers(cli: str, paths: RunPaths, container_ids: Sequence[str], data: str) -> Action:
     """Save `inspect` of the node's etcd containers and whether it has data, once, before anything is changed."""
-    cli = quote(cli)
-    target, temporary = quote(paths.containers_file), quote(paths.containers_file + ".new")
-    ids = " ".join(quote(container) for container in container_ids)
-    inspect = f"{cli} inspect --type container {ids}" if container_ids else "echo '[]'"
+    target, temporary = paths.containers_file, paths.containers_file + ".new"
+    ids = join(container_ids)
+    inspect = t"{cli} inspect --type container {ids}" if container_ids else t"echo '[]'"
     return Action.from_lines(
         "record-containers",
-        [
-            "umask 077",
-            f"[ ! -s {target} ] || exit 0",
-            f"{inspect} > {temporary}",
-            f"if {wal_dir.data_exists_condition(paths, posixpath.join(data, 'member'))};"
-            f" then rm -f {quote(paths.no_data_marker)}; else : > {quote(paths.no_data_marker)}; fi",
-            f"mv {temporary} {target}",
-            flush_path(paths.root),
-        ],
+        t"umask 077",
+        t"[ ! -s {target} ] || exit 0",
+        t"{inspect} > {temporary}",
+        t"if {wal_dir.data_exists_condition(paths, posixpath.join(data, 'member'))};"
+        t" then rm -f {paths.no_data_marker}; else : > {paths.no_data_marker}; fi",
+        t"mv {temporary} {target}",
+        flush_path(paths.root),
         undo=_("nothing to undo"),
     )
 
 
-UNSEEN = f"""unseen() {{
+UNSEEN = sh(t"""unseen() {{
   id=$2
   [ "${{#id}}" = 64 ] || id=$("$1" inspect --type container -f '{{{{.Id}}}}' "$2" 2>/dev/null) || return 1
   [ "${{#id}}" = 64 ] && [ -n "$(theirs)" ] || return 1
@@ -282,7 +279,7 @@ UNSEEN = f"""unseen() {{
     sleep 1
   done
 }}
-theirs() {{ grep -lsE "/(docker-|libpod-)?$id(\\.scope)?(/|\\$)" /proc/[0-9]*/cgroup | tr -dc '0-9\\n'; }}"""
+theirs() {{ grep -lsE "/(docker-|libpod-)?$id(\\.scope)?(/|\\$)" /proc/[0-9]*/cgroup | tr -dc '0-9\\n'; }}""")
 """`unseen CLI NAME` kills the processes of a container that the runtime reports as stopped. Fails if there are none.
 
 A runtime that dies while starting a container forgets it, and etcd keeps running. Docker before 23 then refuses every
@@ -291,67 +288,65 @@ processes are found by the container id in their cgroup.
 """
 
 
-def _format_stop_command(cli: str, name: str, grace: int) -> str:
-    return f"{cli} stop -t {grace} {name}"
+def _format_stop_command(cli: str, name: str, grace: int) -> Script:
+    return sh(t"{cli} stop -t {grace} {name}")
 
 
-def _stop_and_kill_strays(cli: str, name: str, grace: int = limits.STOP_GRACE, *, unless: str = "") -> list[str]:
-    """Return lines that stop a container, even if the runtime has lost track of it. Arguments are quoted.
+def _stop_and_kill_strays(
+    cli: str, name: str, grace: int = limits.STOP_GRACE, *, unless: Script | None = None
+) -> list[Script]:
+    """Return lines that stop a container, even if the runtime has lost track of it.
 
     If the command `unless` succeeds, the container has exited: `stop` is skipped, but stray processes are still killed.
     """
-    stop = f"{_format_stop_command(cli, name, grace)} >/dev/null"
-    return [UNSEEN, f"{unless} || {stop}" if unless else stop, f"unseen {cli} {name} || :"]
+    stop = sh(t"{_format_stop_command(cli, name, grace)} >/dev/null")
+    return sh_lines(UNSEEN, t"{unless} || {stop}" if unless else stop, t"unseen {cli} {name} || :")
 
 
-def _format_start_command(cli: str, name: str, how: str = "start") -> str:
-    """Return the command that starts or restarts a container. It needs `UNSEEN`, and its arguments are quoted."""
-    return f"{{ {cli} {how} {name} >/dev/null || {{ unseen {cli} {name} && {cli} start {name} >/dev/null; }}; }}"
+def _format_start_command(cli: str, name: str, how: Template = t"start") -> Script:
+    """Return the command that starts or restarts a container. It needs `UNSEEN`."""
+    return sh(t"{{ {cli} {how} {name} >/dev/null || {{ unseen {cli} {name} && {cli} start {name} >/dev/null; }}; }}")
 
 
-def _build_container_action(name: str, lines: Sequence[str], *, timeout: float, undo: str = "") -> Action:
+def _build_container_action(name: str, *lines: Script | Template, timeout: float, undo: str = "") -> Action:
     """Build an action whose lines include `UNSEEN`, which is displayed as a one-line comment."""
     comment = "# unseen: kill processes of a container that its runtime reports as stopped"
-    shown = "\n".join(comment if line is UNSEEN else line for line in lines)
-    return Action.from_lines(name, [f"export {ONE_THREAD}", *lines], timeout=timeout, undo=undo, shown=shown)
+    shown = "\n".join(comment if line == UNSEEN else line for line in sh_lines(*lines))
+    return Action.from_lines(name, t"export {ONE_THREAD}", *lines, timeout=timeout, undo=undo, shown=shown)
 
 
 def fence_container(
     cli: str, container_id: str, name: str, backup_name: str, *, paused: bool = False, grace: int = limits.STOP_GRACE
 ) -> Action:
     """Disable etcd's restart policy, stop it, and rename it. It is killed `grace` seconds after SIGTERM."""
-    cli = quote(cli)
-    cid = quote(container_id)
     action = _build_container_action(
         "fence",
-        [
-            f"{cli} update --restart=no {cid} >/dev/null",
-            *([f"{cli} unpause {cid} >/dev/null"] if paused else []),
-            # A crash-looping container may have just started. Its PID 1 ignores SIGTERM until it installs a handler,
-            # which would waste the grace period.
-            f"said=$({cli} inspect -f '{{{{.RestartCount}}}} {{{{.State.Status}}}} {{{{.Name}}}}' {cid})",
-            "set -- $said",
-            f'[ "$1" = 0 ] || sleep {limits.DEAF:g} 2>/dev/null || sleep 1',
-            *_stop_and_kill_strays(cli, cid, grace, unless='[ "$1 $2" = "0 exited" ]'),
-            # docker has a slash before the name, podman none
-            f'[ "${{3#/}}" = {quote(backup_name)} ] || {cli} rename {cid} {quote(backup_name)}',
-        ],
+        t"{cli} update --restart=no {container_id} >/dev/null",
+        *([t"{cli} unpause {container_id} >/dev/null"] if paused else []),
+        # A crash-looping container may have just started. Its PID 1 ignores SIGTERM until it installs a handler,
+        # which would waste the grace period.
+        t"said=$({cli} inspect -f '{{{{.RestartCount}}}} {{{{.State.Status}}}} {{{{.Name}}}}' {container_id})",
+        t"set -- $said",
+        t'[ "$1" = 0 ] || sleep {limits.DEAF:g} 2>/dev/null || sleep 1',
+        *_stop_and_kill_strays(cli, container_id, grace, unless=sh(t'[ "$1 $2" = "0 exited" ]')),
+        # docker has a slash before the name, podman none
+        t'[ "${{3#/}}" = {backup_name} ] || {cli} rename {container_id} {backup_name}',
         timeout=limits.CONTAINER,
         undo=_(
             "{cli} rename {kept_name} {name}, restore its restart policy, and start it if it was running",
-            cli=cli,
+            cli=quote(cli),
             kept_name=backup_name,
             name=name,
         ),
     )
     return action.with_outline(
-        f"{cli} update --restart=no {quote(name)}",
-        _format_stop_command(cli, quote(name), grace),
-        f"{cli} rename {quote(name)} {quote(backup_name)}",
+        f"{quote(cli)} update --restart=no {quote(name)}",
+        _format_stop_command(cli, name, grace),
+        f"{quote(cli)} rename {quote(name)} {quote(backup_name)}",
     )
 
 
-def refuse_data_in_use(cli: str, data: str, wal: str = "") -> list[str]:
+def refuse_data_in_use(cli: str, data: str, wal: str = "") -> list[Script]:
     """Return lines that exit with STILL_RUNNING if a running container may write below `data` or `wal`.
 
     `data_users.refuse_containers_on_data` says which containers count. One that cannot be inspected does.
@@ -361,8 +356,8 @@ def refuse_data_in_use(cli: str, data: str, wal: str = "") -> list[str]:
 
 def skip_if_container_exists(cli: str, name: str, create_action: Action) -> Action:
     """Wrap an action so that it creates its container only if the name is free."""
-    there = f"if {quote(cli)} inspect --type container {quote(name)} >/dev/null 2>&1; then exit 0; fi\n"
-    script = create_action.command.script.replace("set -eu\n", f"set -eu\n{there}", 1)
+    there = t"if {cli} inspect --type container {name} >/dev/null 2>&1; then exit 0; fi\n"
+    script = Script(create_action.command.script.replace("set -eu\n", sh(t"set -eu\n{there}"), 1))
     return replace(create_action, command=replace(create_action.command, script=script))
 
 
@@ -372,34 +367,28 @@ def create_container_from_argv(name: str, argv: Sequence[str], env_file: Sequenc
     The environment is piped from the shell's builtin `printf`, so it is never on a command line or in a file. `shown`
     is the argv to display, with secrets masked.
     """
-    command = " ".join(quote(word) for word in argv) + " >/dev/null"
-    lines = " ".join(quote(line) for line in env_file)
-    script = f"printf '%s\\n' {lines} | {command}" if env_file else f"{command} </dev/null"
-    visible = " ".join(quote(word) for word in shown)
+    command = join(argv) + sh(t" >/dev/null")
+    lines = join(env_file)
+    script = t"printf '%s\\n' {lines} | {command}" if env_file else t"{command} </dev/null"
+    visible = join(shown)
     return Action(
-        Command(name, f"set -eu\n{script}\n", timeout=limits.RUN, shown=visible), undo=_("the container is removed")
+        Command(name, sh(t"set -eu\n{script}\n"), timeout=limits.RUN, shown=visible), undo=_("the container is removed")
     )
 
 
 def save_image(cli: str, reference: str) -> Command:
     """Write an image to standard output in the format of `load`. This is a read, though a long one."""
-    cli = quote(cli)
-    return Command("image-save", f"{cli} save {quote(reference)}\n", timeout=limits.IMAGE, most=bounds.IMAGE)
+    return Command("image-save", sh(t"{cli} save {reference}\n"), timeout=limits.IMAGE, most=bounds.IMAGE)
 
 
 def load_image(cli: str, reference: str, image_id: str) -> Action:
     """Load an image from standard input, and make sure that `reference` resolves to it."""
-    cli = quote(cli)
-    tag = [
-        f"{cli} inspect --type image {quote(reference)} >/dev/null 2>&1 || {cli} tag {quote(image_id)} {quote(reference)}"
-    ]
+    tag = [sh(t"{cli} inspect --type image {reference} >/dev/null 2>&1 || {cli} tag {image_id} {reference}")]
     return Action.from_lines(
         "image-load",
-        [
-            f"{cli} load >/dev/null",
-            *(tag if image_id and image_id != reference and "@" not in reference else []),
-            f"{cli} inspect --type image {quote(reference)} >/dev/null",
-        ],
+        t"{cli} load >/dev/null",
+        *(tag if image_id and image_id != reference and "@" not in reference else []),
+        t"{cli} inspect --type image {reference} >/dev/null",
         timeout=limits.IMAGE,
         undo=_("the image stays"),
     )
@@ -407,132 +396,108 @@ def load_image(cli: str, reference: str, image_id: str) -> Action:
 
 def remove_container(cli: str, name: str, run_label: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Stop and remove a container, but only if it carries this run's label."""
-    cli = quote(cli)
     label = "{{index .Config.Labels " + json.dumps(run_label) + "}}"
-    template = quote(f"{{{{.Id}}}} {{{{.HostConfig.RestartPolicy.Name}}}} {label}")  # podman has no word for no policy
+    template = f"{{{{.Id}}}} {{{{.HostConfig.RestartPolicy.Name}}}} {label}"  # podman has no word for no policy
     action = _build_container_action(
         "remove-container",
-        [
-            f"said=$({cli} inspect --type container -f {template} {quote(name)} 2>/dev/null) || exit 0",
-            "its=${said%% *} said=${said#* }",
-            f'[ "${{said#* }}" = {quote(run)} ] || exit {NAME_TAKEN}',
-            f'case ${{said%% *}} in no|"") ;; *) {cli} update --restart=no "$its" >/dev/null ;; esac',
-            *_stop_and_kill_strays(cli, '"$its"', grace),
-            f'{cli} rm "$its" >/dev/null',
-        ],
+        t"said=$({cli} inspect --type container -f {template} {name} 2>/dev/null) || exit 0",
+        t"its=${{said%% *}} said=${{said#* }}",
+        t'[ "${{said#* }}" = {run} ] || exit {NAME_TAKEN}',
+        t'case ${{said%% *}} in no|"") ;; *) {cli} update --restart=no "$its" >/dev/null ;; esac',
+        *_stop_and_kill_strays(cli, sh(t'"$its"'), grace),
+        t'{cli} rm "$its" >/dev/null',
         timeout=limits.CONTAINER,
         undo=_("the run created this container and can create it again"),
     )
-    return action.with_outline(_format_stop_command(cli, quote(name), grace), f"{cli} rm {quote(name)}")
+    return action.with_outline(_format_stop_command(cli, name, grace), f"{quote(cli)} rm {quote(name)}")
 
 
 def restart_container(cli: str, name: str) -> Action:
-    how = f"restart -t {limits.STOP_GRACE}"
-    action = _build_container_action(
-        "restart", [UNSEEN, _format_start_command(quote(cli), quote(name), how)], timeout=limits.CONTAINER
-    )
-    return action.with_outline(f"{quote(cli)} {how} {quote(name)}")
+    how = t"restart -t {limits.STOP_GRACE}"
+    action = _build_container_action("restart", UNSEEN, _format_start_command(cli, name, how), timeout=limits.CONTAINER)
+    return action.with_outline(sh(t"{cli} {how} {name}"))
 
 
 def stop_container(cli: str, name: str) -> Action:
     """Stop a container gracefully, so that etcd flushes its commit index."""
-    cli = quote(cli)
-    return _build_container_action("stop", _stop_and_kill_strays(cli, quote(name)), timeout=limits.CONTAINER)
+    return _build_container_action("stop", *_stop_and_kill_strays(cli, name), timeout=limits.CONTAINER)
 
 
-def _rename_unless_taken(cli: str, cid: str, name: str) -> list[str]:
-    """Return lines that rename a container unless the name is taken. `cli` and `cid` are quoted.
+def _rename_unless_taken(cli: str, cid: str, name: str) -> list[Script]:
+    """Return lines that rename a container unless the name is taken.
 
     Afterwards, $3 says whether it is paused and $4 whether it is waiting to restart.
     """
-    template = quote("{{.Id}} {{.Name}} {{.State.Paused}} {{.State.Restarting}}")
-    return [
+    template = "{{.Id}} {{.Name}} {{.State.Paused}} {{.State.Restarting}}"
+    return sh_lines(
         # No field contains blanks. The container that has the name, if any, is printed second.
-        f"said=$({cli} inspect --type container -f {template} {cid} {quote(name)} 2>/dev/null) || true",
-        "set -- $said",  # if the container is gone, the next command reports it
-        f'for holder in ${{1:-}} ${{5:-}}; do [ "$holder" = {cid} ] || exit {NAME_TAKEN}; done',
-        "called=${2:-}",
-        f'[ "${{called#/}}" = {quote(name)} ] || {cli} rename {cid} {quote(name)}',
-    ]
+        t"said=$({cli} inspect --type container -f {template} {cid} {name} 2>/dev/null) || true",
+        t"set -- $said",  # if the container is gone, the next command reports it
+        t'for holder in ${{1:-}} ${{5:-}}; do [ "$holder" = {cid} ] || exit {NAME_TAKEN}; done',
+        t"called=${{2:-}}",
+        t'[ "${{called#/}}" = {name} ] || {cli} rename {cid} {name}',
+    )
 
 
 def start_original_container(cli: str, container_id: str, name: str, restart_policy: str) -> Action:
     """Start a node's original container with its name, restart policy and command. Unpause it if it is paused."""
-    cli = quote(cli)
     cid = quote(container_id)
     action = _build_container_action(
         "start",
-        [
-            *_rename_unless_taken(cli, cid, name),
-            f"{cli} update --restart={quote(restart_policy)} {cid} >/dev/null",
-            f'[ "$3" != true ] || {cli} unpause {cid} >/dev/null',
-            # A crash-looping container backs off for up to a minute, and `start` does not end that wait.
-            UNSEEN,
-            f'if [ "$4" = true ]; then {cli} restart -t 30 {cid} >/dev/null; else {_format_start_command(cli, cid)}; fi',
-        ],
+        *_rename_unless_taken(cli, cid, name),
+        t"{cli} update --restart={restart_policy} {cid} >/dev/null",
+        t'[ "$3" != true ] || {cli} unpause {cid} >/dev/null',
+        # A crash-looping container backs off for up to a minute, and `start` does not end that wait.
+        UNSEEN,
+        t'if [ "$4" = true ]; then {cli} restart -t 30 {cid} >/dev/null; else {_format_start_command(cli, cid)}; fi',
         timeout=limits.START_REBUILT,
         undo=_("stop and rename the container again"),
     )
     return action.with_outline(
-        f"{cli} rename {cid} {quote(name)}",
-        f"{cli} update --restart={quote(restart_policy)} {quote(name)}",
-        f"{cli} start {quote(name)}",
+        f"{quote(cli)} rename {cid} {quote(name)}",
+        f"{quote(cli)} update --restart={quote(restart_policy)} {quote(name)}",
+        f"{quote(cli)} start {quote(name)}",
     )
 
 
 def restore_container_name(cli: str, container_id: str, current_name: str, name: str) -> Action:
     """Give a container, which may be running, its original name unless the name is taken."""
-    cid, cli = quote(container_id), quote(cli)
     action = Action.from_lines(
         "give-name-back",
-        [
-            *_rename_unless_taken(cli, cid, name),
-        ],
-        undo=f"{cli} rename {quote(name)} {quote(current_name)}",
+        *_rename_unless_taken(cli, container_id, name),
+        undo=f"{quote(cli)} rename {quote(name)} {quote(current_name)}",
     )
-    return action.with_outline(f"{cli} rename {quote(current_name)} {quote(name)}")
+    return action.with_outline(f"{quote(cli)} rename {quote(current_name)} {quote(name)}")
 
 
 def start_container(cli: str, name: str) -> Action:
     """Start a stopped container. Do nothing if it is running."""
-    cli = quote(cli)
-    return _build_container_action("start", [UNSEEN, _format_start_command(cli, quote(name))], timeout=limits.CONTAINER)
+    return _build_container_action("start", UNSEEN, _format_start_command(cli, name), timeout=limits.CONTAINER)
 
 
 def set_restart_policy(cli: str, name: str, restart_policy: str) -> Action:
-    cli = quote(cli)
-    return Action.from_lines(
-        "restart-policy", [f"{cli} update --restart={quote(restart_policy)} {quote(name)} >/dev/null"]
-    )
+    return Action.from_lines("restart-policy", t"{cli} update --restart={restart_policy} {name} >/dev/null")
 
 
 def restore_container(cli: str, container_id: str, name: str, restart_policy: str, *, start: bool) -> Action:
     """Give a container the name and restart policy that it had, and start it if it ran."""
-    cli = quote(cli)
-    cid = quote(container_id)
     return _build_container_action(
         "put-container-back",
-        [
-            *_rename_unless_taken(cli, cid, name),
-            f"{cli} update --restart={quote(restart_policy)} {cid} >/dev/null",
-            *([UNSEEN, _format_start_command(cli, cid)] if start else []),
-        ],
+        *_rename_unless_taken(cli, container_id, name),
+        t"{cli} update --restart={restart_policy} {container_id} >/dev/null",
+        *([UNSEEN, _format_start_command(cli, container_id)] if start else []),
         timeout=limits.CONTAINER,
     )
 
 
 def remove_backup_container(cli: str, container_id: str, backup_name: str) -> Action:
     """Remove a backup container if it still has its backup name and is not running."""
-    cli = quote(cli)
-    cid = quote(container_id)
-    template = quote("{{.Name}} {{.State.Running}}")
+    template = "{{.Name}} {{.State.Running}}"
     return Action.from_lines(
         "remove-kept-container",
-        [
-            f"{cli} inspect --type container {cid} >/dev/null 2>&1 || exit 0",
-            f"said=$({cli} inspect --type container -f {template} {cid})",
-            f'[ "${{said#/}}" = {quote(f"{backup_name} false")} ] || exit {STILL_RUNNING}',
-            f"{cli} rm {cid} >/dev/null",
-        ],
+        t"{cli} inspect --type container {container_id} >/dev/null 2>&1 || exit 0",
+        t"said=$({cli} inspect --type container -f {template} {container_id})",
+        t'[ "${{said#/}}" = {quote(f"{backup_name} false")} ] || exit {STILL_RUNNING}',
+        t"{cli} rm {container_id} >/dev/null",
         undo=_("cannot be undone"),
     )

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 
 from fleetrecover import limits
 from fleetrecover.facts import DataUser
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.codes import STILL_RUNNING
-from fleetrecover.shell.syntax import load_node_script
+from fleetrecover.shell.syntax import load_node_script, sh, sh_lines
 
 GUARD_FAILS = "data-guard"
 """The kind, in `NodeFacts.unknown`, of a guard that has exited with an error. It would do so again after the fence."""
@@ -22,7 +22,7 @@ _USER = re.compile(
 )
 
 
-def refuse_containers_on_data(cli: str, data: str, wal: str) -> list[str]:
+def refuse_containers_on_data(cli: str, data: str, wal: str) -> list[Script]:
     """Return lines that exit with STILL_RUNNING if a running container uses `data` or `wal`, and print each.
 
     A mount on or below the directory counts, also through a link. A writable mount above it counts only if the container
@@ -34,7 +34,7 @@ def refuse_containers_on_data(cli: str, data: str, wal: str) -> list[str]:
     return _refuse_users(on_host + load_node_script("local-paths.sh") + search, data, wal)
 
 
-def refuse_processes_on_data(data: str, wal: str, *, only_etcd: bool) -> list[str]:
+def refuse_processes_on_data(data: str, wal: str, *, only_etcd: bool) -> list[Script]:
     """Return lines that exit with STILL_RUNNING if a process has a file of `data` or `wal` open, and print each.
 
     An etcd also counts if its `--data-dir=` names the directory. Each process is judged by its own mounts, because a pod
@@ -43,23 +43,24 @@ def refuse_processes_on_data(data: str, wal: str, *, only_etcd: bool) -> list[st
     return _refuse_users(load_node_script("data-users-processes.sh", FR_ONLY_ETCD="1" if only_etcd else ""), data, wal)
 
 
-def _refuse_users(search: str, data: str, wal: str) -> list[str]:
+def _refuse_users(search: Script, data: str, wal: str) -> list[Script]:
     functions = load_node_script("data-users.sh", FR_DATA=data, FR_WAL=wal)
-    return [
-        f"# find_data_users: print the containers or processes that use {data!r}\n"
-        f"find_data_users() (\nset +e\n{functions}{search})",
-        "data_users=$(find_data_users) || exit 1",
-        f'[ -z "$data_users" ] || {{ printf \'%s\\n\' "$data_users" | sort -u; exit {STILL_RUNNING}; }}',
-    ]
+    literal = Script(repr(data))  # it has no line break, which would end the comment
+    return sh_lines(
+        t"# find_data_users: print the containers or processes that use {literal}\n"
+        t"find_data_users() (\nset +e\n{functions}{search})",
+        t"data_users=$(find_data_users) || exit 1",
+        t'[ -z "$data_users" ] || {{ printf \'%s\\n\' "$data_users" | sort -u; exit {STILL_RUNNING}; }}',
+    )
 
 
-def find_data_users(in_use_guard: Sequence[str]) -> Probe[tuple[DataUser, ...]]:
+def find_data_users(in_use_guard: Sequence[Script]) -> Probe[tuple[DataUser, ...]]:
     """Run a runtime's guard by itself, and return the users that it names, except an etcd that a supervisor runs."""
 
     def parse(result: Result) -> tuple[DataUser, ...]:
         return parse_data_users(result.text)
 
-    script = "\n".join([*in_use_guard, ""])
+    script = sh(*in_use_guard, t"")
     return Probe(Command("data-users", script, timeout=limits.LISTING, ok_codes=(0, STILL_RUNNING)), parse)
 
 

@@ -7,19 +7,19 @@ from dataclasses import dataclass
 from fleetrecover import limits
 from fleetrecover.errors import FormatError
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.actions import InUseGuard
 from fleetrecover.shell.base import Action, Probe
 from fleetrecover.shell.codes import DIFFERS
 from fleetrecover.shell.kubernetes import ApiServer, readiness_from_curl
 from fleetrecover.shell.paths import RunPaths
-from fleetrecover.shell.syntax import flush_path, flush_tree, load_node_script, quote
+from fleetrecover.shell.syntax import flush_path, load_node_script, quote, sh, sh_lines
 from fleetrecover.shell.units import SETTINGS
 
 ETCD = "db/etcd"
 """etcd's data directory, relative to the directory `server`."""
 MOST_BYTES, MOST_FILES = 65_536, 32
-BOOTSTRAP = "token cred tls"
+BOOTSTRAP = sh(t"token cred tls")
 """What a server generates when it bootstraps a cluster. `tls` is removed last: a rerun recognizes such a server by its CA."""
 PROGRAMS = ("etcd", "etcdctl", "etcdutl")
 """What a recovery needs on a server, and k3s and RKE2 do not bring."""
@@ -34,16 +34,15 @@ ETCDCTL_BY_CURL = load_node_script("etcdctl-by-curl.sh")
 
 def install_etcd_binaries(directory: str, minor_version: str) -> Command:
     """Unpack the workstation's binaries from standard input, unless they cannot run here or are not of that minor version."""
-    work = quote(f"{directory}/.fleetrecover-new") + ".$$"
-    minor = quote(minor_version)
-    script = f"""set -eu; umask 022
-mkdir -p {work}; trap {quote(f"rm -rf -- {work}")} EXIT
+    work = quote(f"{directory}/.fleetrecover-new") + sh(t".$$")
+    script = sh(t"""set -eu; umask 022
+mkdir -p {work}; trap {quote(sh(t"rm -rf -- {work}"))} EXIT
 tar -xf - -C {work}
 found=$(env -i {work}/etcd --version | sed -n 's/^etcd Version: //p')
-case $found in {minor}.*) ;; *) echo "etcd reports the version '$found'", not {minor} >&2; exit 1 ;; esac
-{flush_tree(work)}
-for f in {work}/*; do [ -e {quote(directory)}/"${{f##*/}}" ] || mv "$f" {quote(directory)}/; done
-"""
+case $found in {minor_version}.*) ;; *) echo "etcd reports the version '$found'", not {minor_version} >&2; exit 1 ;; esac
+{flush_path(work)}
+for f in {work}/*; do [ -e {directory}/"${{f##*/}}" ] || mv "$f" {directory}/; done
+""")
     return Command("program-install", script, timeout=limits.IMAGE, shown=f"tar -x -C {directory}")
 
 
@@ -52,17 +51,17 @@ def read_server_config(path: str) -> Probe[tuple[tuple[str, bytes], ...]]:
 
     They hold tokens, so `reading.DATA` lists this probe and its output is never quoted.
     """
-    script = f"""export LC_ALL=C
+    script = sh(t"""export LC_ALL=C
 n=0
-for f in {quote(path)} {quote(path)}.d/*; do
-  case $f in {quote(path)}|*.[yY][aA][mM][lL]|*.[yY][mM][lL]) ;; *) continue ;; esac
+for f in {path} {path}.d/*; do
+  case $f in {path}|*.[yY][aA][mM][lL]|*.[yY][mM][lL]) ;; *) continue ;; esac
   [ -f "$f" ] || continue
   [ -r "$f" ] || {{ echo "$f: permission denied" >&2; exit 1; }}
   n=$((n + 1))
   [ "$n" -le {MOST_FILES} ] || {{ echo "$f: more than {MOST_FILES} configuration files" >&2; exit 1; }}
   printf '%s %s\\n' "$(head -c {MOST_BYTES + 1} "$f" | base64 | tr -d '\\n')" "$f"
 done
-"""
+""")
 
     def parse(result: Result) -> tuple[tuple[str, bytes], ...]:
         lines = (line.partition(" ") for line in result.text.splitlines())
@@ -85,11 +84,11 @@ class ServerFiles:
 
 def probe_server_files(server: str) -> Probe[ServerFiles]:
     """Check which files exist in the directory `server`. No secret is read."""
-    script = f"""s={quote(server)}
+    script = sh(t"""s={server}
 [ ! -s "$s/{ETCD}/config" ] || echo config
 [ ! -s "$s/token" ] || echo token
 [ ! -s "$s/tls/etcd/server-ca.crt" ] || echo "ca=$(sha256sum <"$s/tls/etcd/server-ca.crt" | cut -c 1-64)"
-"""
+""")
 
     def parse(result: Result) -> ServerFiles:
         values = dict(line.partition("=")[::2] for line in result.text.splitlines())
@@ -100,14 +99,14 @@ def probe_server_files(server: str) -> Probe[ServerFiles]:
 
 def probe_server_readiness(unit: str, server: str, port: int) -> Probe[ApiServer]:
     """Read whether the service has finished starting and, unless `port` is 0, whether its API server is ready."""
-    script = f"""state=$(systemctl is-active -- {quote(unit)})
+    script = sh(t"""state=$(systemctl is-active -- {unit})
 if [ "$state" != active ] || [ {port} = 0 ] || ! command -v curl >/dev/null 2>&1; then echo "$state"; exit 0; fi
-cd {quote(server)}/tls || exit 1
+cd {server}/tls || exit 1
 echo active
 curl -q --silent --noproxy '*' --max-time {limits.API_REQUEST} --cacert server-ca.crt --cert client-admin.crt \\
   --key client-admin.key --output /dev/null --write-out '%{{http_code}}' https://127.0.0.1:{port}/readyz
 echo " $?"
-"""
+""")
 
     def parse(result: Result) -> ApiServer:
         state, *asked = result.text.split()
@@ -124,38 +123,40 @@ echo " $?"
 
 def stream_server_token(server: str) -> Command:
     """Write the cluster's token to standard output, for `write_join_config` on another server."""
-    return Command("server-token", f"head -c {MOST_BYTES} {quote(server)}/token\n", timeout=limits.PEEK)
+    return Command("server-token", sh(t"head -c {MOST_BYTES} {server}/token\n"), timeout=limits.PEEK)
 
 
 def write_join_config(config: str, url: str, unit: str = "") -> Action:
     """Make a server without data join `url`, with the token from standard input. It would otherwise found a new cluster."""
     path = quote(f"{config}.d/{JOIN}")
-    lines = [
-        """token=$(sed "s/'/''/g")""",
-        '[ -n "$token" ]',
-        f"mkdir -p {quote(config)}.d",
-        f"""printf "server: %s\\ntoken: '%s'\\n" {quote(url)} "$token" >{path}.new""",
-        f"mv -f {path}.new {path}",
+    lines = sh_lines(
+        t"""token=$(sed "s/'/''/g")""",
+        t'[ -n "$token" ]',
+        t"mkdir -p {config}.d",
+        t"""printf "server: %s\\ntoken: '%s'\\n" {url} "$token" >{path}.new""",
+        t"mv -f {path}.new {path}",
         flush_path(f"{config}.d"),
-    ]
+    )
     shown = f"write {path}: server: {url}, and the cluster's token"
     if unit:
         lines.append(
             load_node_script("override-server-flag.sh", unit=unit, url=url, override=_join_override_path(unit))
         )
         shown += f"\nif ExecStart has --server, write {_join_override_path(unit)}: the same with --server {url}"
-    return Action.from_lines("begin-join", lines, undo=_("the file is removed once the server has joined"), shown=shown)
+    return Action.from_lines(
+        "begin-join", *lines, undo=_("the file is removed once the server has joined"), shown=shown
+    )
 
 
 def remove_join_config(config: str, unit: str = "") -> Action:
     """Remove what `write_join_config` wrote. A server that has data needs neither setting."""
     lines = []
     if unit:
-        override = quote(_join_override_path(unit))
-        lines.append(f"if [ -e {override} ]; then rm {override}; systemctl daemon-reload; fi")
+        override = _join_override_path(unit)
+        lines.append(sh(t"if [ -e {override} ]; then rm {override}; systemctl daemon-reload; fi"))
     # last, because a resumed run recognizes an unfinished join by this file
-    lines.append(f"rm -f {quote(f'{config}.d/{JOIN}')}")
-    action = Action.from_lines("end-join", lines)
+    lines.append(sh(t"rm -f {quote(f'{config}.d/{JOIN}')}"))
+    action = Action.from_lines("end-join", *lines)
     return action.with_outline(lines[-1])
 
 
@@ -172,16 +173,14 @@ def back_up_bootstrap_files(paths: RunPaths, data: str, server: str) -> Action:
     kept = quote(paths.path_of(KEPT))
     return Action.from_lines(
         "keep-server-files",
-        [
-            # with data in place, the files are those that the server has restored from it
-            f"[ ! -e {quote(posixpath.join(data, 'member'))} ] || exit 0",
-            f"cd {quote(server)}",
-            f"if [ ! -d {kept} ]; then",
-            *_copy_bootstrap_files(kept),
-            "fi",
-            f"rm -rf -- {BOOTSTRAP}",
-            flush_path(server),
-        ],
+        # with data in place, the files are those that the server has restored from it
+        t"[ ! -e {posixpath.join(data, 'member')} ] || exit 0",
+        t"cd {server}",
+        t"if [ ! -d {kept} ]; then",
+        *_copy_bootstrap_files(kept),
+        t"fi",
+        t"rm -rf -- {BOOTSTRAP}",
+        flush_path(server),
         undo=_("server/tls, cred and token are copied back from {path}", path=paths.path_of(KEPT)),
         shown=f"mv {quote(server)}/{{tls,cred,token}} {kept}/   (they are another cluster's)",
     )
@@ -195,32 +194,30 @@ def restore_bootstrap_files(in_use_guard: InUseGuard, paths: RunPaths, data: str
     kept = quote(paths.path_of(KEPT))
     return Action.from_lines(
         "restore-server-files",
-        [
-            f"[ -d {kept} ] || exit 0",
-            *in_use_guard(data, paths.wal),
-            f"mkdir -p {quote(server)}; cd {quote(server)}",
-            f'away={kept}-withdrawn; while [ -e "$away" ]; do away=$away-; done',
-            *_copy_bootstrap_files('"$away"'),
-            f"rm -rf -- {BOOTSTRAP}",
-            f'for f in {BOOTSTRAP}; do [ ! -e {kept}/"$f" ] || cp -a {kept}/"$f" .; done',
-            flush_path(server),
-            f'mv {kept} "$away/restored"',
-            flush_path(paths.root),
-        ],
+        t"[ -d {kept} ] || exit 0",
+        *in_use_guard(data, paths.wal),
+        t"mkdir -p {server}; cd {server}",
+        t'away={kept}-withdrawn; while [ -e "$away" ]; do away=$away-; done',
+        *_copy_bootstrap_files(sh(t'"$away"')),
+        t"rm -rf -- {BOOTSTRAP}",
+        t'for f in {BOOTSTRAP}; do [ ! -e {kept}/"$f" ] || cp -a {kept}/"$f" .; done',
+        flush_path(server),
+        t'mv {kept} "$away/restored"',
+        flush_path(paths.root),
         shown=f"cp -a {kept}/* {quote(server)}/   (if the run has moved them)",
     )
 
 
-def _copy_bootstrap_files(target: str) -> list[str]:
+def _copy_bootstrap_files(target: str) -> list[Script]:
     """Return lines that atomically copy the bootstrap files of the current directory into a new directory."""
-    return [
-        f"  rm -rf -- {target}.new; mkdir {target}.new",
-        f"  for f in {BOOTSTRAP}; do",
-        '    [ -e "$f" ] || continue',
-        f'    cp -a "$f" {target}.new/',
-        f'    diff -rq "$f" {target}.new/"$f" >&2 || exit {DIFFERS}',
-        "  done",
-        f"  {flush_tree(f'{target}.new')}",
-        f"  mv {target}.new {target}",
-        f"  {flush_tree(target)}",
-    ]
+    return sh_lines(
+        t"  rm -rf -- {target}.new; mkdir {target}.new",
+        t"  for f in {BOOTSTRAP}; do",
+        t'    [ -e "$f" ] || continue',
+        t'    cp -a "$f" {target}.new/',
+        t'    diff -rq "$f" {target}.new/"$f" >&2 || exit {DIFFERS}',
+        t"  done",
+        t"  {flush_path(sh(t'{target}.new'))}",
+        t"  mv {target}.new {target}",
+        t"  {flush_path(target)}",
+    )

@@ -13,7 +13,7 @@ from fleetrecover.etcd.messages import ANY_TERM, encode_timeout_now
 from fleetrecover.language import _
 from fleetrecover.shell.base import Action
 from fleetrecover.shell.evidence import CertificateFiles
-from fleetrecover.shell.syntax import printf, quote
+from fleetrecover.shell.syntax import printf, sh, sh_lines
 
 TRIES = 60
 """How often the member's peer connections are checked, 50 ms apart."""
@@ -62,34 +62,34 @@ def build_timeout_now_request(candidate: ElectionCandidate) -> bytes:
 
 def trigger_election(candidate: ElectionCandidate) -> Action:
     """Wait until the member is connected to enough peers, then make it campaign."""
-    ports = "|".join(f"{port:04X}" for port in sorted(candidate.ports))
+    ports = sh(*(t"{port:04X}" for port in sorted(candidate.ports)), sep="|")
     # One line per socket: local address in column 2, remote in column 3, then 01 for established or 0A for listening.
-    state, end = ("01", "$3") if candidate.votes else ("0A", "$2")
-    count = f"awk '$4 == \"{state}\" && {end} ~ /:({ports})$/ && !seen[$3]++ {{ n++ }} END {{ print n + 0 }}'"
-    late = "it does not hear the others yet" if candidate.votes else "it does not listen yet"
-    connected = f"cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | {count}"
+    state, end = ("01", t"$3") if candidate.votes else ("0A", t"$2")
+    count = t"awk '$4 == \"{state}\" && {end} ~ /:({ports})$/ && !seen[$3]++ {{ n++ }} END {{ print n + 0 }}'"
+    late = t"it does not hear the others yet" if candidate.votes else t"it does not listen yet"
+    connected = t"cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | {count}"
     shows = candidate.files
-    files = f"-cert {quote(shows.cert)} -key {quote(shows.key)} -CAfile {quote(shows.ca)} -verify_return_error"
+    files = t"-cert {shows.cert} -key {shows.key} -CAfile {shows.ca} -verify_return_error"
     # Exit at the end of the input. Otherwise openssl may wait seconds for the server to close.
-    sent = f"openssl s_client -quiet -no_ign_eof -connect {quote(urlsplit(candidate.url).netloc)} {files} 2>/dev/null"
+    sent = t"openssl s_client -quiet -no_ign_eof -connect {urlsplit(candidate.url).netloc} {files} 2>/dev/null"
     tries = TRIES + candidate.size // BYTES_A_TRY
-    lines = [
-        'command -v openssl >/dev/null || { echo "there is no openssl"; exit 0; }',
-        "tries=0",
-        f'until [ "$({connected})" -ge {candidate.votes or 1} ]; do',
-        f'  tries=$((tries + 1)); [ "$tries" -lt {tries} ] || {{ echo "{late}"; exit 0; }}',
-        "  sleep 0.05 2>/dev/null || sleep 1",
-        "done",
-        f"said=$({{ {printf(build_timeout_now_request(candidate))}; sleep 0.1 2>/dev/null || sleep 1; }} | {sent}) ||",
-        '  { echo "it takes no message"; exit 0; }',
+    lines = sh_lines(
+        t'command -v openssl >/dev/null || {{ echo "there is no openssl"; exit 0; }}',
+        t"tries=0",
+        t'until [ "$({connected})" -ge {candidate.votes or 1} ]; do',
+        t'  tries=$((tries + 1)); [ "$tries" -lt {tries} ] || {{ echo "{late}"; exit 0; }}',
+        t"  sleep 0.05 2>/dev/null || sleep 1",
+        t"done",
+        t"said=$({{ {printf(build_timeout_now_request(candidate))}; sleep 0.1 2>/dev/null || sleep 1; }} | {sent}) ||",
+        t'  {{ echo "it takes no message"; exit 0; }}',
         # On a busy host the response comes too late, but etcd has still read the message.
-        f'case $said in "" | "HTTP/1.1 204 "*) echo {CALLED} ;; *) printf "%s\\n" "$said" | head -n 1 ;; esac',
-    ]
+        t'case $said in "" | "HTTP/1.1 204 "*) echo {CALLED} ;; *) printf "%s\\n" "$said" | head -n 1 ;; esac',
+    )
     shown = f"a member's message to {candidate.url}: start an election now"
     if candidate.term != ANY_TERM:
         shown += f", in term {candidate.term}"
     timeout = limits.CALLED * tries / TRIES
     action = Action.from_lines(
-        "call-election", lines, timeout=timeout, shown=shown, undo=_("an election changes no data")
+        "call-election", *lines, timeout=timeout, shown=shown, undo=_("an election changes no data")
     )
     return action.with_outline()

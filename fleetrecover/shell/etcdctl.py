@@ -17,9 +17,9 @@ from fleetrecover import limits
 from fleetrecover.etcd import etcdctl as answers
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Action, Probe
-from fleetrecover.shell.syntax import define_shell_function, join, load_node_script, printf, quote
+from fleetrecover.shell.syntax import define_shell_function, join, load_node_script, printf, quote, sh, sh_lines
 
 UNHEALTHY = "unhealthy cluster"
 """etcd's response to a membership change until all members have been connected for 5 s."""
@@ -81,10 +81,10 @@ KEY_PAGE = 5000
 KEYS_PER_PAGE = 500
 """As many as Kubernetes' own clients list at once: etcd and etcdctl hold one page in memory."""
 
-NEXT_PAGE = r"""  next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
+NEXT_PAGE = Script(r"""  next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
   next=$(printf "$next.")
   [ "${next%.}" != "$from" ] || limit=$((limit * 2))
-  from=${next%.}"""
+  from=${next%.}""")
 """Script lines that set `from` and `limit` for the page that follows the base64-encoded key `last`."""
 
 
@@ -94,32 +94,30 @@ def with_retries_on_node(command: Command, *, transient_errors: Sequence[str] = 
     With `transient_errors`, only those errors are retried. The error `final_error` ends the retries. The command prints the last
     attempt's stderr, and its stdout if it succeeded.
     """
-    ends = [f"*{quote(final_error)}*) break ;;"] if final_error else []
+    ends = [sh(t"*{final_error}*) break ;;")] if final_error else []
     if transient_errors:
         if UNHEALTHY in transient_errors:
-            ends += [f"*{quote(UNHEALTHY)}*) sleep {limits.POLL_STRICT:g} 2>/dev/null || sleep 1 ;;"]
-        ends += [f"{'|'.join(f'*{quote(text)}*' for text in transient_errors)}) ;;", "*) break ;;"]
-    script = "\n".join(
-        [
-            f"end=$(($(date +%s) + {limits.INSIST}))",
-            "while :; do",
-            "{ said=$({ out=$(",
-            command.script.rstrip("\n"),
-            ") && printf '%s\\n' \"$out\" >&9; } 2>&1); } 9>&1",
-            "code=$?",
-            '[ "$code" != 0 ] && [ "$(date +%s)" -lt "$end" ] || break',
-            *(["case $said in", *ends, "esac"] if ends else []),
-            f"sleep {limits.POLL_HEALTH:g} 2>/dev/null || sleep 1",
-            "done",
-            "printf '%s\\n' \"$said\" >&2",
-            'exit "$code"',
-            "",
-        ]
+            ends += [sh(t"*{UNHEALTHY}*) sleep {limits.POLL_STRICT:g} 2>/dev/null || sleep 1 ;;")]
+        ends += sh_lines(t"{sh(*(t'*{text}*' for text in transient_errors), sep='|')}) ;;", t"*) break ;;")
+    script = sh(
+        t"end=$(($(date +%s) + {limits.INSIST}))",
+        t"while :; do",
+        t"{{ said=$({{ out=$(",
+        command.script.rstrip("\n"),
+        t") && printf '%s\\n' \"$out\" >&9; }} 2>&1); }} 9>&1",
+        t"code=$?",
+        t'[ "$code" != 0 ] && [ "$(date +%s)" -lt "$end" ] || break',
+        *(sh_lines(t"case $said in", *ends, t"esac") if ends else []),
+        t"sleep {limits.POLL_HEALTH:g} 2>/dev/null || sleep 1",
+        t"done",
+        t"printf '%s\\n' \"$said\" >&2",
+        t'exit "$code"',
+        t"",
     )
     return replace(command, script=script, timeout=command.timeout + limits.INSIST, shown=command.display_text)
 
 
-def _test_port_accepts_clients(endpoint: str) -> str:
+def _test_port_accepts_clients(endpoint: str) -> Script:
     """Return a command that fails if a local port has pending connections and has accepted none (proc(5)).
 
     Pending connections are in the listening socket's queue, and an accepted connection has an inode. A port in another
@@ -127,10 +125,10 @@ def _test_port_accepts_clients(endpoint: str) -> str:
     """
     port = re.search(r":(\d{1,5})/?$", endpoint)
     local = f":{int(port[1]) if port else 2379:04X}"
-    waits = quote(f"{local} [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]")
-    inside = quote(f"{local} [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){{5}}[1-9]")
-    files = "/proc/net/tcp /proc/net/tcp6 2>/dev/null"
-    return f"{{ ! grep -qi {waits} {files} || grep -qiE {inside} {files}; }}"
+    waits = f"{local} [0-9A-F]*:0000 0A [0-9A-F]*:0*[1-9A-F]"
+    inside = f"{local} [0-9A-F]*:[0-9A-F]* 01 ([^ ]+ +){{5}}[1-9]"
+    files = t"/proc/net/tcp /proc/net/tcp6 2>/dev/null"
+    return sh(t"{{ ! grep -qi {waits} {files} || grep -qiE {inside} {files}; }}")
 
 
 class Executor(Protocol):
@@ -147,7 +145,7 @@ class Executor(Protocol):
         """Return the argv that runs `words` there."""
         ...
 
-    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
+    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> Script:
         """Return an equivalent script for read-only queries."""
         ...
 
@@ -203,27 +201,27 @@ class Etcdctl:
 
     def format_command_line(
         self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True, wrapper: Sequence[str] = ()
-    ) -> str:
+    ) -> Script:
         """Return the shell command, with the login in its environment. `wrapper` is a program that runs it, such as timeout."""
-        login = f'ETCDCTL_USER="${LOGIN}" ' if self.logs_in else ""
+        login = sh(t'ETCDCTL_USER="${LOGIN}" ' if self.logs_in else t"")
         return login + join([*wrapper, *self.build_exec_argv(words, timeout=timeout, json=json)])
 
     def build_query(
         self, name: str, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True
     ) -> Command:
         """Return a read-only command. The node kills it a few seconds after etcdctl's own timeout."""
-        shown = self.format_command_line(words, timeout=timeout, json=json) + "\n"
+        shown = self.format_command_line(words, timeout=timeout, json=json) + sh(t"\n")
         # The faster way of asking passes variables on a command line, where a password must not be.
         script = (
             shown
             if self.logs_in
             else self.via.ask(self.container, self.environment, self._build_etcdctl_argv(words, timeout, json=json))
         )
-        return Command(name, script.rstrip("\n") + "\n", timeout=timeout + self._extra_timeout, shown=shown)
+        return Command(name, script.rstrip("\n") + sh(t"\n"), timeout=timeout + self._extra_timeout, shown=shown)
 
     def build_change_command(self, name: str, words: Sequence[str], *, json: bool = True) -> Command:
         """Return a command that changes the membership, and is retried while etcd refuses it with a transient error."""
-        script = self.format_command_line(words, timeout=limits.MEMBER_CHANGE, json=json) + "\n"
+        script = self.format_command_line(words, timeout=limits.MEMBER_CHANGE, json=json) + sh(t"\n")
         change = Command(name, script, timeout=limits.MEMBER_CHANGE + self._extra_timeout)
         return with_retries_on_node(change, transient_errors=REFUSED)
 
@@ -236,13 +234,13 @@ class Etcdctl:
         follow in the same batch.
         """
         asked = self._build_status_query(timeout)
-        first = f"said=$({asked.script.strip()}) || exit 1\n"
+        first = sh(t"said=$({asked.script.strip()}) || exit 1\n")
         if not insist:
             soon = self._build_status_query(limits.LET_IN)
             accepts = _test_port_accepts_clients(self.endpoint)
-            first = f"said=$({soon.script.strip()}) || {{\n  {accepts} || exit {NOT_ACCEPTING}\n  {first}}}\n"
-        script = (
-            f"{first}printf '%s\\n' \"$said\"\ncase $said in *'\"leader\":'[1-9]*) ;; *) exit {LEADERLESS} ;; esac\n"
+            first = sh(t"said=$({soon.script.strip()}) || {{\n  {accepts} || exit {NOT_ACCEPTING}\n  {first}}}\n")
+        script = sh(
+            t"{first}printf '%s\\n' \"$said\"\ncase $said in *'\"leader\":'[1-9]*) ;; *) exit {LEADERLESS} ;; esac\n"
         )
         command = replace(asked, script=script, shown=asked.display_text, ok_codes=(0, LEADERLESS))
         return Probe(
@@ -259,9 +257,11 @@ class Etcdctl:
             return plain
         script = (
             # A denied etcdctl still prints an empty list, which must not precede the real answer.
-            f"""{{ denied=$({{ out=$({plain.script}) && printf '%s\\n' "$out" >&7; }} 2>&1); }} 7>&1 && exit 0\n"""
-            f"case $denied in ({'|'.join(f'*{quote(text)}*' for text in DENIED)}) {as_user.script};;\n"
-            """(*) printf '%s\\n' "$denied" >&2; exit 1 ;; esac\n"""
+            sh(
+                t"""{{ denied=$({{ out=$({plain.script}) && printf '%s\\n' "$out" >&7; }} 2>&1); }} 7>&1 && exit 0\n"""
+                t"case $denied in ({sh(*(t'*{text}*' for text in DENIED), sep='|')}) {as_user.script};;\n"
+                t"""(*) printf '%s\\n' "$denied" >&2; exit 1 ;; esac\n"""
+            )
         )
         return replace(plain, script=script, timeout=as_user.timeout)
 
@@ -270,10 +270,12 @@ class Etcdctl:
         asked = self.build_query("endpoint-health", ["endpoint", "health"], timeout=timeout, json=False)
         read = self.build_query("endpoint-health", ["get", "health", "--keys-only"], timeout=timeout, json=False)
         script = (  # the second is the read that the first does
-            f"said=$({{ {asked.script.strip()}\n}} 2>&1)\ncode=$?\ncase $said in *{quote(SHADOWED)}*)\n"
-            f"  said=$({{ {read.script.strip()}\n}} 2>&1)\n  code=$?\n"
-            '  case $code$said in 0*|*"permission denied"*) said="it is healthy" code=0 ;; esac ;;\nesac\n'
-            'printf \'%s\\n\' "$said" >&2\nexit "$code"\n'
+            sh(
+                t"said=$({{ {asked.script.strip()}\n}} 2>&1)\ncode=$?\ncase $said in *{SHADOWED}*)\n"
+                t"  said=$({{ {read.script.strip()}\n}} 2>&1)\n  code=$?\n"
+                t'  case $code$said in 0*|*"permission denied"*) said="it is healthy" code=0 ;; esac ;;\nesac\n'
+                t'printf \'%s\\n\' "$said" >&2\nexit "$code"\n'
+            )
         )
         # exit 1 is "unhealthy": an answer, not a failure
         asked = replace(asked, script=script, shown=asked.display_text, ok_codes=(0, 1))
@@ -299,11 +301,13 @@ class Etcdctl:
         """
         asked = self.build_query("hashkv", ["endpoint", "hashkv", f"--rev={revision}"], timeout=limits.HASH)
         script = (  # where it fails, its standard output (3.2's usage text) is kept with its errors
-            f"{{ said=$({{ out=$(\n{asked.script}); code=$?\n"
-            """  if [ "$code" = 0 ]; then printf '%s\\n' "$out" >&9; else printf '%s\\n' "$out"; fi\n"""
-            '  exit "$code"; } 2>&1); } 9>&1 && exit 0\ncode=$?\n'
-            f"case $said in {'|'.join(f'*{quote(text)}*' for text in NO_HASHKV)}) ;;\n"
-            """  *) printf '%s\\n' "$said" >&2; exit "$code" ;;\nesac\n"""
+            sh(
+                t"{{ said=$({{ out=$(\n{asked.script}); code=$?\n"
+                t"""  if [ "$code" = 0 ]; then printf '%s\\n' "$out" >&9; else printf '%s\\n' "$out"; fi\n"""
+                t'  exit "$code"; }} 2>&1); }} 9>&1 && exit 0\ncode=$?\n'
+                t"case $said in {sh(*(t'*{text}*' for text in NO_HASHKV), sep='|')}) ;;\n"
+                t"""  *) printf '%s\\n' "$said" >&2; exit "$code" ;;\nesac\n"""
+            )
         )
         fallback = self.hash_keys(revision)
         command = replace(fallback.command, script=script + fallback.command.script, shown=asked.display_text)
@@ -315,7 +319,7 @@ class Etcdctl:
         It covers names, values, revisions and leases, but not the history, so it cannot be compared with etcd's own hash.
         """
         get = self.format_command_line(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
-        script = define_shell_function("get", f'{get} "$@"') + define_shell_function("next_page", NEXT_PAGE)
+        script = define_shell_function("get", t'{get} "$@"') + define_shell_function("next_page", NEXT_PAGE)
         script += load_node_script("hash-keys.sh", rev=revision, limit=page, FR_OF_KEYS=answers.OF_KEYS)
         shown = f"{get} --rev={revision} --limit={page} KEY | sha256sum  # for each page\n"
         command = Command("hashkv", script, timeout=limits.HASH_KEYS, shown=shown)
@@ -355,7 +359,7 @@ class Etcdctl:
         words = ["get", "--from-key", *flags, "--consistency=s", f"--limit={limit}", f"--rev={revision}"]
         get, first = self.format_command_line(words, timeout=limits.COUNT), printf(start.partition(b"\0")[0])
         return Command(
-            name, f'{get} -- "$({first})"\n', timeout=limits.COUNT + self._extra_timeout, shown=f"{get} KEY\n"
+            name, sh(t'{get} -- "$({first})"\n'), timeout=limits.COUNT + self._extra_timeout, shown=f"{get} KEY\n"
         )
 
     def add_member(self, name: str, peer_urls: Sequence[str], *, learner: bool) -> Action:

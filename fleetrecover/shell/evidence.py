@@ -10,10 +10,10 @@ from ipaddress import IPv6Address
 
 from fleetrecover import limits
 from fleetrecover.facts import LastWrite, PeerPort
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.probes import WalFile, list_member_files_script
-from fleetrecover.shell.syntax import load_node_script, quote
+from fleetrecover.shell.syntax import join, load_node_script, sh, sh_lines
 from fleetrecover.util.parsing import clamp_timestamp, parse_bounded_int
 
 MAX_CERTIFICATE = 65536
@@ -21,12 +21,12 @@ MAX_CERTIFICATE = 65536
 
 def read_last_write_times(member_dir: str, wal: str = "") -> Probe[tuple[LastWrite, ...]]:
     """Read the modification times of the files in a `member` directory. `wal` is its separate WAL directory, if any."""
-    segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
-    script = (
-        f"cd {quote(member_dir)} 2>/dev/null || exit 0\n"
-        f"for f in {segments} snap/*.snap snap/db; do\n"
-        '  if [ -f "$f" ]; then stat -c "%Y ${f##*/}" "$f"; fi\n'
-        "done\n"
+    segments = t"{wal}/*.wal" if wal else t"wal/*.wal"
+    script = sh(
+        t"cd {member_dir} 2>/dev/null || exit 0\n"
+        t"for f in {segments} snap/*.snap snap/db; do\n"
+        t'  if [ -f "$f" ]; then stat -c "%Y ${{f##*/}}" "$f"; fi\n'
+        t"done\n"
     )
 
     def parse(result: Result) -> tuple[LastWrite, ...]:
@@ -45,15 +45,14 @@ def list_backup_files(member_dir: str, wal_link: str = "") -> Probe[tuple[WalFil
 
     `wal_link` is the link to its separate WAL directory, if any.
     """
-    link = quote(wal_link)
-    script = (
-        f"[ -d {quote(member_dir)} ] || [ -d {link}/ ] || {{ echo absent; exit 0; }}\n"
-        f"if [ -d {quote(member_dir)} ]; then cd {quote(member_dir)} || exit 1; else cd {link}/ || exit 1; fi\n"
-        f"if [ -n {link} ] && [ -L {link} ]; then\n"
-        f"{list_member_files_script(wal_link)}"
-        "else\n"
-        f"{list_member_files_script('')}"
-        "fi\n"
+    script = sh(
+        t"[ -d {member_dir} ] || [ -d {wal_link}/ ] || {{ echo absent; exit 0; }}\n"
+        t"if [ -d {member_dir} ]; then cd {member_dir} || exit 1; else cd {wal_link}/ || exit 1; fi\n"
+        t"if [ -n {wal_link} ] && [ -L {wal_link} ]; then\n"
+        t"{list_member_files_script(wal_link)}"
+        t"else\n"
+        t"{list_member_files_script('')}"
+        t"fi\n"
     )
 
     def parse(result: Result) -> tuple[WalFile, ...] | None:
@@ -70,7 +69,7 @@ def read_wal_creation_time(member_dir: str, wal: str = "") -> Probe[float | None
 
     A move preserves it, a copy does not.
     """
-    script = f"stat -c %W {quote(wal or member_dir + '/wal')} 2>/dev/null\n"
+    script = sh(t"stat -c %W {wal or member_dir + '/wal'} 2>/dev/null\n")
 
     def parse(result: Result) -> float | None:
         output = result.text.strip()
@@ -107,7 +106,7 @@ FILE_STATES = ("", "there", "missing", "empty", "directory", "foreign", "danglin
 or unreadable.
 """
 
-_STATE = r"""state() {
+_STATE = Script(r"""state() {
   if [ -z "$1" ]; then echo
   elif [ -d "$1" ]; then echo directory
   elif [ -s "$1" ]; then
@@ -121,29 +120,31 @@ _STATE = r"""state() {
   else case $(LC_ALL=C ls -d -- "$1" 2>&1) in *"No such file"*) echo missing ;; *) echo hidden ;; esac
   fi
 }
-"""
+""")
 
 
-_KEY = (
-    "k=$(openssl pkey -in {0} -pubout -outform DER 2>/dev/null | sha256sum 2>/dev/null)\n"
-    "k=${{k%% *}}\n"
-    "case $k in e3b0c442*|'') k= ;; esac\n"
-)
-"""The digest of empty input means that the key could not be read."""
+def _digest_public_key(path: str) -> Script:
+    return (
+        sh(
+            t"k=$(openssl pkey -in {path} -pubout -outform DER 2>/dev/null | sha256sum 2>/dev/null)\n"
+            t"k=${{k%% *}}\n"
+            t"case $k in e3b0c442*|'') k= ;; esac\n"
+        )  # the digest of empty input: the key could not be read
+    )
 
 
 def read_certificate_files(wanted: Sequence[CertificateFiles]) -> Probe[tuple[CertificateBytes, ...]]:
     """Read the certificates, a digest of each key's public half, and the state of each file."""
     lines = [_STATE] if wanted else []
     for files in wanted:
-        lines.append("k=\n" + (_KEY.format(quote(files.key)) if files.key else ""))
-        shown = [
-            f"$(head -c {MAX_CERTIFICATE} {quote(p)} 2>/dev/null | base64 | tr -d '\\n')" if p else ""
+        lines.append(sh(sh(t"k=\n") + _digest_public_key(files.key) if files.key else t"k=\n"))
+        cert, ca = (
+            sh(t"$(head -c {MAX_CERTIFICATE} {p} 2>/dev/null | base64 | tr -d '\\n')" if p else t"")
             for p in (files.cert, files.ca)
-        ]
-        lines.append(f'echo "cert={shown[0]}"\necho "ca={shown[1]}"\necho "key=$k"\n')
+        )
+        lines.append(sh(t'echo "cert={cert}"\necho "ca={ca}"\necho "key=$k"\n'))
         kinds = ((files.cert, "CERTIFICATE"), (files.key, "PRIVATE KEY"), (files.ca, "CERTIFICATE"))
-        lines += [f'echo "state=$(state {quote(path)} {quote(kind)})"\n' for path, kind in kinds]
+        lines += [sh(t'echo "state=$(state {path} {kind})"\n') for path, kind in kinds]
 
     def parse(result: Result) -> tuple[CertificateBytes, ...]:
         values = [line.partition("=")[2] for line in result.text.splitlines()]
@@ -156,7 +157,7 @@ def read_certificate_files(wanted: Sequence[CertificateFiles]) -> Probe[tuple[Ce
                 found.append(CertificateBytes(files, *content, states=(cert, key, ca)))
         return tuple(found)
 
-    return Probe(Command("certificates", "".join(lines) or "true\n", timeout=limits.PEEK), parse)
+    return Probe(Command("certificates", sh(sh(*lines, sep="") or t"true\n"), timeout=limits.PEEK), parse)
 
 
 def _decode_base64_or_empty(text: str) -> bytes:
@@ -174,26 +175,28 @@ def probe_tcp_ports(
     This uses bash's /dev/tcp, or else nc, and sends nothing. All run in parallel, because in a partition each times
     out, after `seconds`. `no_route` is the answer for an address that no machine on its network has.
     """
-    timed = f"timeout {seconds}"
+    timed = t"timeout {seconds}"
     no_network = "refused" if no_route == "refused" else "unknown"  # the node itself has no route
     lines = [
-        "try() {\n"
-        "  if command -v bash >/dev/null && command -v timeout >/dev/null; then\n"
-        f'    said=$({timed} bash -c \'exec 3<>"/dev/tcp/$0/$1"\' "$1" "$2" 2>&1)\n'
-        '    case $?:$said in 0:*) echo "$3 open" ;; 124:*) echo "$3 silent" ;;\n'
-        f'      *refused*) echo "$3 refused" ;; *"No route"*) echo "$3 {no_route}" ;;\n'
-        f'      *"Host is unreachable"*) echo "$3 {no_route}" ;; *unreachable*) echo "$3 {no_network}" ;;\n'
-        '      *) echo "$3 unknown" ;; esac\n'
-        "  elif command -v nc >/dev/null; then\n"
-        f'    if nc -z -w {math.ceil(seconds)} "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi\n'
-        '  else echo "$3 unknown"; fi\n'
-        "}\n"
+        sh(
+            t"try() {{\n"
+            t"  if command -v bash >/dev/null && command -v timeout >/dev/null; then\n"
+            t'    said=$({timed} bash -c \'exec 3<>"/dev/tcp/$0/$1"\' "$1" "$2" 2>&1)\n'
+            t'    case $?:$said in 0:*) echo "$3 open" ;; 124:*) echo "$3 silent" ;;\n'
+            t'      *refused*) echo "$3 refused" ;; *"No route"*) echo "$3 {no_route}" ;;\n'
+            t'      *"Host is unreachable"*) echo "$3 {no_route}" ;; *unreachable*) echo "$3 {no_network}" ;;\n'
+            t'      *) echo "$3 unknown" ;; esac\n'
+            t"  elif command -v nc >/dev/null; then\n"
+            t'    if nc -z -w {math.ceil(seconds)} "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi\n'
+            t'  else echo "$3 unknown"; fi\n'
+            t"}}\n"
+        )
     ]
-    lines += [
-        "(\n",
-        *(f"try {quote(address)} {port} {n} &\n" for n, (_, address, port) in enumerate(targets)),
-        "wait\n)\n",
-    ]
+    lines += sh_lines(
+        t"(\n",
+        *(t"try {address} {port} {n} &\n" for n, (_, address, port) in enumerate(targets)),
+        t"wait\n)\n",
+    )
 
     def parse(result: Result) -> tuple[PeerPort, ...]:
         answers = dict(line.partition(" ")[::2] for line in result.text.splitlines())
@@ -203,12 +206,12 @@ def probe_tcp_ports(
             if (answer := answers.get(str(number))) in ("open", "refused", "silent", "unknown")
         )
 
-    return Probe(Command("peer-ports", "".join(lines), timeout=limits.PORTS + seconds), parse)
+    return Probe(Command("peer-ports", sh(*lines, sep=""), timeout=limits.PORTS + seconds), parse)
 
 
 def read_local_addresses() -> Probe[frozenset[str]]:
     """Read the host's IPv4 addresses. There are none if they cannot be read, or if a program may bind others too."""
-    script = (
+    script = Script(
         '[ "$(cat /proc/sys/net/ipv4/ip_nonlocal_bind 2>/dev/null)" != 1 ] || exit 0\n'
         # A local route for a whole network lets a program bind every address in it.
         "awk '/ host LOCAL/ { if (/32 host/) found = found address ORS; else if (address !~ /^127[.]/) any = 1 }\n"
@@ -227,7 +230,7 @@ class HostAddresses:
 
 def read_host_addresses() -> Probe[HostAddresses]:
     """Read which addresses a host's etcd may have had. What cannot be read is left out, so absence proves nothing."""
-    script = (
+    script = Script(
         "awk '/32 host LOCAL/ { print \"ipv4\", address } /[|]--/ { address = $2 }' /proc/net/fib_trie\n"
         "awk '{ print \"ipv6\", $1 }' /proc/net/if_inet6\n"
         "for f in /etc/kubernetes/ssl/kube-etcd-*-key.pem /opt/rke/etc/kubernetes/ssl/kube-etcd-*-key.pem; do\n"
@@ -251,19 +254,19 @@ def find_other_databases(data: str, mounts: Sequence[str]) -> Probe[tuple[WalFil
     Those of runs are skipped. So are those that an etcd has locked: a database in use was not left behind.
     Network mounts are not searched, unless the data is on them.
     """
-    script = (
-        f"{load_node_script('local-paths.sh')}d={quote(data.rstrip('/'))}\n"
-        'find_remote_mounts "$(readlink -f "$d")"\n'
-        f'for o in "$d" "$d"?* "${{d%/*}}"/*etcd* {" ".join(map(quote, mounts))}; do\n'
-        '  resolve "$o" || continue\n'
-        '  for inner in "$o" "$o"/*; do for f in "$inner"/snap/db "$inner"/member/snap/db; do\n'
-        "    case $f in *.fleetrecover/*|*[!A-Za-z0-9._:+/-]*) continue ;; esac\n"
-        '    resolve "$f" && [ -f "$f" ] && [ -r "$f" ] || continue\n'
-        '    if command -v flock >/dev/null; then flock -n -s 0 <"$f" || continue\n'
-        '    elif grep -qs ":$(stat -L -c %i "$f") " /proc/locks; then continue; fi\n'
-        '    stat -L -c "%s %n" "$f"\n'
-        "  done; done\n"
-        "done\n"
+    script = sh(
+        t"{load_node_script('local-paths.sh')}d={data.rstrip('/')}\n"
+        t'find_remote_mounts "$(readlink -f "$d")"\n'
+        t'for o in "$d" "$d"?* "${{d%/*}}"/*etcd* {join(mounts)}; do\n'
+        t'  resolve "$o" || continue\n'
+        t'  for inner in "$o" "$o"/*; do for f in "$inner"/snap/db "$inner"/member/snap/db; do\n'
+        t"    case $f in *.fleetrecover/*|*[!A-Za-z0-9._:+/-]*) continue ;; esac\n"
+        t'    resolve "$f" && [ -f "$f" ] && [ -r "$f" ] || continue\n'
+        t'    if command -v flock >/dev/null; then flock -n -s 0 <"$f" || continue\n'
+        t'    elif grep -qs ":$(stat -L -c %i "$f") " /proc/locks; then continue; fi\n'
+        t'    stat -L -c "%s %n" "$f"\n'
+        t"  done; done\n"
+        t"done\n"
     )
 
     def parse(result: Result) -> tuple[WalFile, ...]:

@@ -16,7 +16,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.shell.base import Action, Probe
 from fleetrecover.shell.etcdctl import Etcdctl
-from fleetrecover.shell.syntax import join, load_node_script, quote
+from fleetrecover.shell.syntax import join, load_node_script, sh
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.parsing import parse_bounded_int
 
@@ -98,9 +98,9 @@ def build_txn_command(ctl: Etcdctl, name: str) -> Command:
     """Return the command that runs the transaction on its standard input."""
     line = replace(ctl, stdin=True).format_command_line(["txn"], timeout=limits.COUNT)
     # etcdctl quotes a line that it cannot parse, and its debug log may too. Only etcd's own errors get through.
-    script = (
-        f"{{ said=$({line} 2>&1 >&3); }} 3>&1 && exit 0\n"
-        f"printf '%s\\n' \"$said\" | grep -oE {quote(_ERRORS)} | tail -n 1 >&2\nexit 1\n"
+    script = sh(
+        t"{{ said=$({line} 2>&1 >&3); }} 3>&1 && exit 0\n"
+        t"printf '%s\\n' \"$said\" | grep -oE {_ERRORS} | tail -n 1 >&2\nexit 1\n"
     )
     return Command(name, script, timeout=limits.COUNT + limits.ETCD_LOGIN + limits.ETCDCTL_MORE, shown=line)
 
@@ -128,8 +128,8 @@ def parse_txn_response(result: Result) -> TxnResult:
 
 def read_file_times(path: str) -> Probe[tuple[int, int]]:
     """Read when a file was created and last written, in Unix seconds. A time that is not recorded is 0."""
-    script = "".join(
-        f"stat -c {each} {quote(path)} 2>/dev/null | grep -xE '[0-9]+' || echo 0\n" for each in ("%W", "%Y")
+    script = sh(
+        *(t"stat -c {each} {path} 2>/dev/null | grep -xE '[0-9]+' || echo 0\n" for each in ("%W", "%Y")), sep=""
     )
 
     def parse(result: Result) -> tuple[int, int]:
@@ -142,7 +142,7 @@ def read_file_times(path: str) -> Probe[tuple[int, int]]:
 def read_meta_and_root_pages(path: str) -> Probe[dict[int, bytes]]:
     """Read a database's meta pages and the root page that each names, at once. The result maps offsets to bytes."""
     # A meta page has the page size at byte 24, and the id of the root page at byte 32.
-    script = f"""f={quote(path)}
+    script = sh(t"""f={path}
 size=$(($(od -An -tu4 -j24 -N4 "$f")))
 pages() {{ dd if="$f" bs="$size" skip="$1" count="$2" 2>/dev/null | base64; }}
 metas=$(pages 0 2)
@@ -151,7 +151,7 @@ for at in 32 $((size + 32)); do
   echo "@$((root * size)):"; pages "$root" 4
 done
 echo "@0:$metas"
-"""
+""")
 
     def parse(result: Result) -> dict[int, bytes]:
         parts = (part.split(":") for part in result.text.split("@")[1:])
@@ -166,7 +166,9 @@ def list_leased_keys(path: str, size: int) -> Probe[LeasedKeys | None]:
     They are listed on the host, so that the file need not be copied during an outage.
     """
     numbers = map(str, (MAX_DEPTH, MAX_NODE))
-    script = f"LC_ALL=C {join(['perl', '-e', load_node_script('leased-keys.pl'), '--', path, *numbers])} 2>/dev/null || true\n"
+    script = sh(
+        t"LC_ALL=C {join(['perl', '-e', load_node_script('leased-keys.pl'), '--', path, *numbers])} 2>/dev/null || true\n"
+    )
 
     def parse(result: Result) -> LeasedKeys | None:
         *rows, last = result.text.splitlines() or [""]

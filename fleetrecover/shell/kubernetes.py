@@ -6,13 +6,14 @@ Credentials stay on the host, and are never printed.
 import re
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass, field
+from string.templatelib import Template
 
 from fleetrecover import bounds, limits
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Action, Probe
 from fleetrecover.shell.pod_scripts import DIRECTORIES, KUBELET_UNIT
-from fleetrecover.shell.syntax import define_shell_function, flush_file, join, load_node_script, quote
+from fleetrecover.shell.syntax import define_shell_function, flush_file, join, load_node_script, quote, sh
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 API_SERVER = "kube-apiserver"
@@ -30,27 +31,27 @@ LISTS = ("apis/coordination.k8s.io/v1/leases", "api/v1/configmaps", "apis/apps/v
 
 # A control plane that is a workload (vcluster, Kamaji) has its own network namespace. The files in /proc/PID/net have one
 # inode per namespace, and unlike /proc/PID/ns they are readable without root.
-FIND_PROCESS = """\
+FIND_PROCESS = Script("""\
 host_process() {
   for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
     if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
   done
 }
-"""
+""")
 # Only a host with RKE's control plane asks Docker, and a Docker that hangs must not make the host look unreachable.
 _IS_RESTARTING = define_shell_function(
     "is_restarting",
-    f"[ -f {KUBECONFIGS[0]} ] && "
-    '[ "$(timeout 5 docker inspect --type container -f \'{{.State.Restarting}}\' "$1" 2>/dev/null)" = true ]',
+    t"[ -f {KUBECONFIGS[0]} ] && "
+    t'[ "$(timeout 5 docker inspect --type container -f \'{{{{.State.Restarting}}}}\' "$1" 2>/dev/null)" = true ]',
 )
-DETECT = f"""{FIND_PROCESS}{_IS_RESTARTING}\
+DETECT = sh(t"""{FIND_PROCESS}{_IS_RESTARTING}\
 if [ -n "$(host_process kube-apiserver)" ] || [ -f {MANIFEST} ] || is_restarting kube-apiserver; then{DIRECTORIES}\
   kind=plain
   for name in {join(COMPONENTS)}; do [ ! -f "$manifests/$name.yaml" ] || kind=yes; done
   [ ! -f {KUBECONFIGS[0]} ] || kind=yes
   echo "api-server=$kind"
 fi
-"""
+""")
 """Prints `api-server=yes` on a control plane host, or `api-server=plain` if no component is a static pod or RKE's container.
 
 It is part of the survey's first probe, so it costs no round trip.
@@ -74,14 +75,14 @@ class Delayed:
         return (*self.by_kubelet, *self.by_docker)
 
 
-def _restart_delay_functions() -> str:
+def _restart_delay_functions() -> Script:
     functions = load_node_script("restart-delay.sh", FR_NEW_KUBELET=limits.NEW_KUBELET)
-    return f"{FIND_PROCESS}{_IS_RESTARTING}{DIRECTORIES.lstrip()}{KUBELET_UNIT}{functions}"
+    return sh(t"{FIND_PROCESS}{_IS_RESTARTING}{DIRECTORIES.lstrip()}{KUBELET_UNIT}{functions}")
 
 
 def read_delayed_components(names: Sequence[str]) -> Probe[Delayed]:
     """Read which of these components wait for their next start."""
-    script = f"{_restart_delay_functions()}list_delayed {join(names)}\n"
+    script = sh(t"{_restart_delay_functions()}list_delayed {join(names)}\n")
     shown = f"find which of {', '.join(names)} wait for their next start"
     return Probe(
         Command("delayed", script, timeout=limits.LISTING, shown=shown, most=bounds.API_SERVER), _parse_delayed
@@ -98,8 +99,8 @@ def _parse_delayed(result: Result) -> Delayed:
 
 def restart_delayed_containers(names: Sequence[str]) -> Action:
     """Start these containers of RKE's control plane, which wait in Docker's restart delay."""
-    line = f"docker restart {join(names)}"
-    return Action.from_lines("start-delayed", [f"{line} >/dev/null"], timeout=limits.CONTAINER, shown=line)
+    line = sh(t"docker restart {join(names)}")
+    return Action.from_lines("start-delayed", t"{line} >/dev/null", timeout=limits.CONTAINER, shown=line)
 
 
 @dataclass(frozen=True)
@@ -127,8 +128,8 @@ class ApiServer:
 
 def query_api_server(*, lists: bool = True) -> Probe[ApiServer]:
     """Query the API server of this host: its etcd endpoints, its readiness and, with `lists`, the versions of its lists."""
-    script = _controller_manager_script('[ ! -s "$FR_MARK" ] || is_running || describe_pause')
-    script += f"{_restart_delay_functions()}list_delayed {join(COMPONENTS)}\n"
+    script = _controller_manager_script(t'[ ! -s "$FR_MARK" ] || is_running || describe_pause')
+    script += sh(t"{_restart_delay_functions()}list_delayed {join(COMPONENTS)}\n")
     script += load_node_script(
         "api-server.sh",
         FR_STARTUP=int(limits.SERVER),
@@ -216,18 +217,18 @@ class ControllerManager:
     paused: bool
 
 
-def _controller_manager_script(*lines: str) -> str:
+def _controller_manager_script(*lines: Script | Template) -> Script:
     functions = load_node_script(
         "controller-manager.sh", FR_NAME=MANAGER, FR_MARK=_PAUSE_MARK, FR_SECONDS=int(limits.CONTROLLERS)
     )
-    return FIND_PROCESS + define_shell_function("flush", flush_file('"$1"')) + functions + "\n".join((*lines, ""))
+    return FIND_PROCESS + define_shell_function("flush", flush_file(sh(t'"$1"'))) + functions + sh(*lines, t"")
 
 
 def read_controller_manager_state() -> Probe[ControllerManager]:
     script = _controller_manager_script(
-        "is_stopped || echo running",
-        '[ -z "$(supervisor)" ] || [ ! -w "${FR_MARK%/*}" ] || echo pausable',
-        '[ ! -s "$FR_MARK" ] || echo paused',
+        t"is_stopped || echo running",
+        t'[ -z "$(supervisor)" ] || [ ! -w "${{FR_MARK%/*}}" ] || echo pausable',
+        t'[ ! -s "$FR_MARK" ] || echo paused',
     )
 
     def parse(result: Result) -> ControllerManager:
@@ -244,30 +245,32 @@ def pause_controllers(command: str, *, token: str = "", lock_dir: str = "") -> A
     A timer on the host starts it again once the run with `token` has sent neither a renewal nor a heartbeat to its lock
     `lock_dir`.
     """
-    timer = _controller_manager_script(f"run_timer {quote(token)} {quote(lock_dir)} {limits.PAUSE_SILENCE} </dev/null")
+    timer = _controller_manager_script(t"run_timer {token} {lock_dir} {limits.PAUSE_SILENCE} </dev/null")
     script = _controller_manager_script(
-        "cancel_timers",
-        f"mkdir {_pause_timer_path(token)}",
+        t"cancel_timers",
+        t"mkdir {_pause_timer_path(token)}",
         # It runs before the pause begins, and in its own session, so that it outlives this connection.
-        f"printf '%s' {quote(timer)} | $(command -v setsid) sh >/dev/null 2>&1 3<&- 4>&- &",
-        f"pause {quote(command)} {quote(_controller_manager_script('after_boot'))}",
+        t"printf '%s' {quote(timer)} | $(command -v setsid) sh >/dev/null 2>&1 3<&- 4>&- &",
+        t"pause {command} {quote(_controller_manager_script(t'after_boot'))}",
     )
-    return Action.from_lines("pause-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"stop {MANAGER}")
+    return Action.from_lines("pause-controllers", script, timeout=2 * limits.CONTROLLERS, shown=f"stop {MANAGER}")
 
 
-def _pause_timer_path(token: str) -> str:
+def _pause_timer_path(token: str) -> Script:
     return quote(f"{_PAUSE_MARK}.timer.{token}")
 
 
 def renew_pause(token: str) -> Action:
     """Restart the timer of a run's pause. It prints `paused` unless that timer has run out, or a reboot has ended it."""
-    line = f"if is_stopped && {{ echo $$ >>{_pause_timer_path(token)}/renewed; }} 2>/dev/null; then echo paused; fi"
+    line = sh(t"if is_stopped && {{ echo $$ >>{_pause_timer_path(token)}/renewed; }} 2>/dev/null; then echo paused; fi")
     return Action.from_lines(
-        "renew-pause", [_controller_manager_script(line)], timeout=limits.PEEK, shown=f"extend the pause of {MANAGER}"
+        "renew-pause", _controller_manager_script(line), timeout=limits.PEEK, shown=f"extend the pause of {MANAGER}"
     )
 
 
 def resume_controllers() -> Action:
     """Start the controller manager if it was paused. Until it runs, the host's timer stays."""
-    script = _controller_manager_script('await is_not_ending start || rm -rf "$ending"', "resume", "cancel_timers")
-    return Action.from_lines("resume-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"start {MANAGER}")
+    script = _controller_manager_script(
+        sh(t'await is_not_ending start || rm -rf "$ending"'), sh(t"resume"), sh(t"cancel_timers")
+    )
+    return Action.from_lines("resume-controllers", script, timeout=2 * limits.CONTROLLERS, shown=f"start {MANAGER}")

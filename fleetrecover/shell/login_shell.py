@@ -25,7 +25,7 @@ from fleetrecover.language.message import Message
 from fleetrecover.model import Command, Result
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.environment import HELPER_LABEL, LOGIN, NO_ENGINE, THROUGH
-from fleetrecover.shell.syntax import load_node_script, quote
+from fleetrecover.shell.syntax import load_node_script, quote, sh
 
 _DIRECTORIES = "/bin /sbin /usr /lib /lib32 /lib64 /libx32"
 _CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "DAC_READ_SEARCH", "LINUX_IMMUTABLE", "SYS_NICE")
@@ -123,7 +123,7 @@ def unprivileged_shell(reason: str) -> LoginShell:
 
 def probe_root_access() -> Probe[bool]:
     """Check for real root access by reading the mount namespace of the host's PID 1."""
-    script = '[ "$(id -u)" = 0 ] && readlink /proc/1/ns/mnt >/dev/null && echo root=1\n'
+    script = sh(t'[ "$(id -u)" = 0 ] && readlink /proc/1/ns/mnt >/dev/null && echo root=1\n')
     command = Command("is-root", script, timeout=limits.PEEK, ok_codes=(0, 1))
     return Probe(command, lambda result: result.text == "root=1\n")
 

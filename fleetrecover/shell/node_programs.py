@@ -8,12 +8,13 @@ here, or each script asks for it with `command -v`.
 
 from dataclasses import dataclass
 from enum import StrEnum
+from string.templatelib import Template
 
 from fleetrecover import limits
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Probe
-from fleetrecover.shell.syntax import define_shell_function, find_command_names, load_node_script, quote
+from fleetrecover.shell.syntax import define_shell_function, find_command_names, join, load_node_script, quote, sh
 
 
 class Need(StrEnum):
@@ -34,89 +35,89 @@ class Program:
     name: str
     need: Need
     purpose: str
-    test: str = ""
+    test: Template | None = None
     substitute: str = ""
 
 
-def _build_output_test(line: str, answer: str = "a") -> str:
-    return f'[ "$({line})" = {answer} ]'
+def _build_output_test(line: Template, answer: str = "a") -> Template:
+    return t'[ "$({line})" = {answer} ]'
 
 
-def _define_required_programs(purpose: str, **tests: str) -> tuple[Program, ...]:
+def _define_required_programs(purpose: str, **tests: Template | None) -> tuple[Program, ...]:
     return tuple(Program(name, Need.REQUIRED, purpose, test) for name, test in tests.items())
 
 
 PROGRAMS: tuple[Program, ...] = (
     *_define_required_programs(
         _("reading the host and its files"),
-        awk=_build_output_test("echo a | awk '{ print }'"),
-        basename=_build_output_test("basename /a"),
-        cat=_build_output_test("echo a | cat"),
-        cut=_build_output_test("echo ab | cut -c 1"),
-        date='[ "$(date +%s)" -ge 0 ]',
-        dirname=_build_output_test("dirname a/b"),
-        du='[ -n "$(du -sk /dev/null)" ]',
-        env="env true",
-        find=_build_output_test("find /dev/null", "/dev/null"),
-        grep="echo a | grep -q a",
-        head=_build_output_test("echo ab | head -c 1"),
-        id='[ "$(id -u)" -ge 0 ]',
-        ls=_build_output_test("ls -d /", "/"),
-        od='[ "$(printf a | od -An -tu1)" -eq 97 ]',
-        readlink=_build_output_test("readlink -f /", "/"),
-        sed=_build_output_test("echo b | sed s/b/a/"),
-        sha256sum='[ -n "$(sha256sum </dev/null)" ]',
-        sh="",
-        sleep="sleep 0",
-        sort=_build_output_test("echo a | sort"),
-        stat='[ "$(stat -c %s /)" -ge 0 ]',
-        tail=_build_output_test("echo ba | tail -c +2"),
-        tr=_build_output_test("echo b | tr b a"),
-        uname='[ -n "$(uname -m)" ]',
-        wc='[ "$(printf a | wc -c)" -eq 1 ]',
+        awk=_build_output_test(t"echo a | awk '{{ print }}'"),
+        basename=_build_output_test(t"basename /a"),
+        cat=_build_output_test(t"echo a | cat"),
+        cut=_build_output_test(t"echo ab | cut -c 1"),
+        date=t'[ "$(date +%s)" -ge 0 ]',
+        dirname=_build_output_test(t"dirname a/b"),
+        du=t'[ -n "$(du -sk /dev/null)" ]',
+        env=t"env true",
+        find=_build_output_test(t"find /dev/null", "/dev/null"),
+        grep=t"echo a | grep -q a",
+        head=_build_output_test(t"echo ab | head -c 1"),
+        id=t'[ "$(id -u)" -ge 0 ]',
+        ls=_build_output_test(t"ls -d /", "/"),
+        od=t'[ "$(printf a | od -An -tu1)" -eq 97 ]',
+        readlink=_build_output_test(t"readlink -f /", "/"),
+        sed=_build_output_test(t"echo b | sed s/b/a/"),
+        sha256sum=t'[ -n "$(sha256sum </dev/null)" ]',
+        sh=None,
+        sleep=t"sleep 0",
+        sort=_build_output_test(t"echo a | sort"),
+        stat=t'[ "$(stat -c %s /)" -ge 0 ]',
+        tail=_build_output_test(t"echo ba | tail -c +2"),
+        tr=_build_output_test(t"echo b | tr b a"),
+        uname=t'[ -n "$(uname -m)" ]',
+        wc=t'[ "$(printf a | wc -c)" -eq 1 ]',
     ),
     # These have no harmless test. They run under `set -e`, so a failure is reported in their own words.
     *_define_required_programs(
         _("backing up and installing data"),
-        chmod="",
-        chown="",
-        cp="",
-        dd="",
-        ln="",
-        mkdir="",
-        mkfifo="",
-        mktemp="",
-        mv="",
-        rm="",
-        rmdir="",
-        sync="",
-        touch="",
-        truncate="",
+        chmod=None,
+        chown=None,
+        cp=None,
+        dd=None,
+        ln=None,
+        mkdir=None,
+        mkfifo=None,
+        mktemp=None,
+        mv=None,
+        rm=None,
+        rmdir=None,
+        sync=None,
+        touch=None,
+        truncate=None,
     ),
-    Program("diff", Need.REQUIRED, _("verifying a copy of the data"), "diff /dev/null /dev/null"),
+    Program("diff", Need.REQUIRED, _("verifying a copy of the data"), t"diff /dev/null /dev/null"),
     Program("tar", Need.REQUIRED, _("copying etcd's programs, and reading the API server's configuration")),
-    Program("base64", Need.OPTIONAL, _("sending files"), _build_output_test("echo YQ== | base64 -d"), "base64.sh"),
-    Program("pgrep", Need.OPTIONAL, _("finding etcd's process"), "pgrep -x sh || pgrep -f .", "pgrep.sh"),
-    Program("timeout", Need.OPTIONAL, _("limiting a snapshot and a port test"), "timeout -k 1 5 true", "timeout.sh"),
+    Program("base64", Need.OPTIONAL, _("sending files"), _build_output_test(t"echo YQ== | base64 -d"), "base64.sh"),
+    Program("pgrep", Need.OPTIONAL, _("finding etcd's process"), t"pgrep -x sh || pgrep -f .", "pgrep.sh"),
+    Program("timeout", Need.OPTIONAL, _("limiting a snapshot and a port test"), t"timeout -k 1 5 true", "timeout.sh"),
     Program(
-        "openssl", Need.OPTIONAL, _("checking keys, copying from host to host, a faster election"), "openssl version"
+        "openssl", Need.OPTIONAL, _("checking keys, copying from host to host, a faster election"), t"openssl version"
     ),
-    Program("perl", Need.OPTIONAL, _("checking the WAL and the database on their host"), "perl -e 'use strict'"),
-    Program("gzip", Need.OPTIONAL, _("faster transfers"), "gzip -c </dev/null"),
-    Program("cmp", Need.OPTIONAL, _("finding the end of a WAL faster"), "cmp /dev/null /dev/null"),
+    Program("perl", Need.OPTIONAL, _("checking the WAL and the database on their host"), t"perl -e 'use strict'"),
+    Program("gzip", Need.OPTIONAL, _("faster transfers"), t"gzip -c </dev/null"),
+    Program("cmp", Need.OPTIONAL, _("finding the end of a WAL faster"), t"cmp /dev/null /dev/null"),
     Program("filefrag", Need.OPTIONAL, _("finding the end of a WAL faster")),
-    Program("nsenter", Need.OPTIONAL, _("faster queries, and root for a user in the docker group"), "nsenter true"),
-    Program("setsid", Need.OPTIONAL, _("ending a command with its children at a timeout"), "setsid true"),
-    Program("bash", Need.OPTIONAL, _("testing peer ports"), "bash -c true"),
+    Program("nsenter", Need.OPTIONAL, _("faster queries, and root for a user in the docker group"), t"nsenter true"),
+    Program("setsid", Need.OPTIONAL, _("ending a command with its children at a timeout"), t"setsid true"),
+    Program("bash", Need.OPTIONAL, _("testing peer ports"), t"bash -c true"),
     Program("nc", Need.OPTIONAL, _("testing peer ports without bash")),
-    Program("flock", Need.OPTIONAL, _("telling whether another database is in use"), "flock -n -s 0 </dev/null"),
+    Program("flock", Need.OPTIONAL, _("telling whether another database is in use"), t"flock -n -s 0 </dev/null"),
     Program(
         "curl",
         Need.OPTIONAL,
         _("querying metrics, the API server, and k3s without etcdctl"),
-        "curl --version",
+        t"curl --version",
     ),
-    Program("ip", Need.OPTIONAL, _("reading the addresses of a k3s or RKE2 server"), "ip -o addr"),
+    Program("ip", Need.OPTIONAL, _("reading the addresses of a k3s or RKE2 server"), t"ip -o addr"),
     Program("chcon", Need.OPTIONAL, _("labelling data for SELinux")),
     Program("restorecon", Need.OPTIONAL, _("labelling data for SELinux")),
     Program("dmesg", Need.OPTIONAL, _("finding what stops etcd")),
@@ -140,22 +141,18 @@ def filter_required_programs(names: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(name for name in names if name in _CHECKED and _CHECKED[name].need is Need.REQUIRED)
 
 
-def _format_case_statement(lines: dict[str, str]) -> str:
-    return "case $1 in\n" + "".join(f"  {name}) {line} ;;\n" for name, line in lines.items()) + "esac"
+def _format_case_statement(lines: dict[str, Template]) -> Script:
+    return sh(t"case $1 in", *(t"  {name}) {line} ;;" for name, line in lines.items()), t"esac")
 
 
-WORKS = define_shell_function(
-    "_works",
-    'command -v "$1" >/dev/null || return 1\n'
-    + _format_case_statement({program.name: program.test for program in PROGRAMS if program.test})
-    + " </dev/null >/dev/null 2>&1",
-)
+_TESTS = _format_case_statement({program.name: program.test for program in PROGRAMS if program.test})
+WORKS = define_shell_function("_works", t'command -v "$1" >/dev/null || return 1\n{_TESTS} </dev/null >/dev/null 2>&1')
 """The shell function `_works NAME`, which succeeds if the program exists and passes its test."""
 
 SUBSTITUTE = define_shell_function(
     "_substitute",
     _format_case_statement(
-        {each.name: f"printf %s {quote(load_node_script(each.substitute))}" for each in PROGRAMS if each.substitute}
+        {each.name: t"printf %s {quote(load_node_script(each.substitute))}" for each in PROGRAMS if each.substitute}
     ),
 )
 """The shell function `_substitute NAME`, which prints the definition of the program's substitute, if it has one."""
@@ -164,8 +161,8 @@ SUBSTITUTE = define_shell_function(
 def find_missing_programs() -> Probe[tuple[str, ...]]:
     """Find the required and optional programs that the node lacks, or that fail their test."""
     # `find_command_names` does not look into `eval`, so no missing program keeps this from running.
-    loop = f'for name in {" ".join(_CHECKED)}; do _works "$name" || echo "$name"; done\n'
-    script = f"unset -f command {' '.join(_CHECKED)}\neval {quote(WORKS)}\n{loop}"
+    loop = t'for name in {join(_CHECKED)}; do _works "$name" || echo "$name"; done\n'
+    script = sh(t"unset -f command {join(_CHECKED)}\neval {quote(WORKS)}\n{loop}")
 
     def parse(result: Result) -> tuple[str, ...]:
         return tuple(name for name in _CHECKED if name in result.text.split())

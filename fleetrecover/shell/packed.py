@@ -10,10 +10,10 @@ from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
 from fleetrecover.etcd.pages import MAX_DEPTH, MAX_NODE, Ranges
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.snapshots import SHA, Digest
-from fleetrecover.shell.syntax import join, load_node_script, printf, quote
+from fleetrecover.shell.syntax import join, load_node_script, printf, sh
 
 _GZIP_HEADER = b"\x1f\x8b\x08\0\0\0\0\0\0\x03"
 
@@ -32,12 +32,12 @@ class PackedDatabase:
     gzip_trailer: bytes = b""
 
 
-def format_unpack_command(packed: PackedDatabase) -> str:
+def format_unpack_command(packed: PackedDatabase) -> Script:
     """Return a pipeline that prints the database."""
-    content = f"tail -c +{packed.offset + 1} {quote(packed.path)} 2>/dev/null | head -c {packed.length}"
+    content = sh(t"tail -c +{packed.offset + 1} {packed.path} 2>/dev/null | head -c {packed.length}")
     if packed.gzip_trailer:
-        content = f"{{ {printf(_GZIP_HEADER)}; {content}; {printf(packed.gzip_trailer)}; }}"
-    return f"{content} | gzip -dc" if packed.is_compressed else content
+        content = sh(t"{{ {printf(_GZIP_HEADER)}; {content}; {printf(packed.gzip_trailer)}; }}")
+    return sh(t"{content} | gzip -dc" if packed.is_compressed else content)
 
 
 @dataclass(frozen=True)
@@ -73,24 +73,24 @@ def summarize_database(packed: PackedDatabase, max_size: int) -> Probe[DatabaseS
     The result is None if the node lacks gzip or a 64-bit perl, or if either of them fails.
     """
     # A pipeline hides the failure of gzip, which finds a wrong CRC only after it has printed everything.
-    unpack = f"{{ {format_unpack_command(packed)} && echo unpacked >&3; }}"
-    pipeline = f"{unpack} | {_format_perl_command(max_size, peeks=False)} | sha | sed 's/^/sha256 /'"
+    unpack = t"{{ {format_unpack_command(packed)} && echo unpacked >&3; }}"
+    pipeline = sh(t"{unpack} | {_format_perl_command(max_size, peeks=False)} | sha | sed 's/^/sha256 /'")
     return Probe(_build_command("snapshot-facts", pipeline, packed, max_size), _parse_database_summary)
 
 
 def peek_into_database(packed: PackedDatabase, max_size: int) -> Probe[SentPages | None]:
     """Like `summarize_database`, but unpack only as far as the pages with the database's facts, and verify nothing."""
-    pipeline = f"{format_unpack_command(packed)} | {_format_perl_command(max_size, peeks=True)}"
+    pipeline = sh(t"{format_unpack_command(packed)} | {_format_perl_command(max_size, peeks=True)}")
     return Probe(_build_command("snapshot-peek", pipeline, packed, max_size), lambda result: _parse_answer(result)[0])
 
 
-def _format_perl_command(max_size: int, *, peeks: bool) -> str:
+def _format_perl_command(max_size: int, *, peeks: bool) -> Script:
     numbers = (int(peeks), max_size, MAX_DEPTH, MAX_NODE, bounds.SUMMARY, bounds.COUNTED_ROWS)
-    return "LC_ALL=C " + join(["perl", "-e", load_node_script("snapshot-facts.pl"), "--", *map(str, numbers)])
+    return sh(t"LC_ALL=C ") + join(["perl", "-e", load_node_script("snapshot-facts.pl"), "--", *map(str, numbers)])
 
 
-def _build_command(name: str, pipeline: str, packed: PackedDatabase, max_size: int) -> Command:
-    script = f"{SHA}{{ {pipeline}; }} 3>&1 2>/dev/null || true\n"
+def _build_command(name: str, pipeline: Script, packed: PackedDatabase, max_size: int) -> Command:
+    script = sh(t"{SHA}{{ {pipeline}; }} 3>&1 2>/dev/null || true\n")
     return Command(name, script, timeout=limits.disk_io_timeout(max_size), shown=f"read {packed.path} with perl")
 
 

@@ -7,7 +7,7 @@ from fleetrecover import limits
 from fleetrecover.model import Command, Result
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.evidence import CertificateFiles
-from fleetrecover.shell.syntax import join, quote
+from fleetrecover.shell.syntax import join, sh
 
 _TIMED_OUT = ("124", "143")
 """The exit codes of `timeout` in coreutils and in BusyBox."""
@@ -18,14 +18,14 @@ def listen_on_port(port: int, connections: int) -> Probe[bool]:
 
     It is false without openssl, and if the port is taken.
     """
-    server = f"timeout {limits.PEER_LISTEN} openssl s_server -nocert -quiet -naccept {connections} -accept {port}"
-    script = (
-        "command -v openssl >/dev/null && command -v timeout >/dev/null || exit 0\n"
-        f"{server} </dev/null >/dev/null 2>&1\n"
-        "code=$?\n"
+    server = t"timeout {limits.PEER_LISTEN} openssl s_server -nocert -quiet -naccept {connections} -accept {port}"
+    script = sh(
+        t"command -v openssl >/dev/null && command -v timeout >/dev/null || exit 0\n"
+        t"{server} </dev/null >/dev/null 2>&1\n"
+        t"code=$?\n"
         # OpenSSL 1.1.1 fails on a kernel without IPv6, and 1.0.2 does not know -4.
-        f'[ "$code" != 1 ] || {{ {server} -4 </dev/null >/dev/null 2>&1; code=$?; }}\n'
-        'echo "$code"\n'
+        t'[ "$code" != 1 ] || {{ {server} -4 </dev/null >/dev/null 2>&1; code=$?; }}\n'
+        t'echo "$code"\n'
     )
     command = Command("peer-listen", script, timeout=limits.PEER_LISTEN + limits.PEEK)
     return Probe(command, lambda result: result.text.strip() in _TIMED_OUT)
@@ -57,15 +57,15 @@ def query_port(address: str, port: int, path: str, files: CertificateFiles, *, n
     endpoint = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
     login = ["-cert", files.cert, "-key", files.key] if files.cert else []
     tls = join(["openssl", "s_client", "-ign_eof", "-showcerts", "-connect", endpoint, *login])
-    plain = f"bash -c 'exec 3<>\"/dev/tcp/$0/$1\" && echo CONNECTED && cat >&3 && cat <&3' {quote(address)} {port}"
-    script = (
-        "request() {\n"
-        f'  printf \'GET %s HTTP/1.0\\r\\n\\r\\n\' {quote(path)} | {{ timeout {limits.PORT} "$@" 2>&1; echo " exit $?"; }} |\n'
-        f"    head -c {_MOST_BYTES} | tr -d '\\000'\n"
-        "}\n"
-        f"reply=$(! command -v openssl >/dev/null || request {tls})\n"
-        "printf '%s\\0' \"$reply\"\n"
-        f"case $reply in *'BEGIN CERTIFICATE'*) ;; *) ! command -v bash >/dev/null || request {plain} ;; esac\n"
+    plain = t"bash -c 'exec 3<>\"/dev/tcp/$0/$1\" && echo CONNECTED && cat >&3 && cat <&3' {address} {port}"
+    script = sh(
+        t"request() {{\n"
+        t'  printf \'GET %s HTTP/1.0\\r\\n\\r\\n\' {path} | {{ timeout {limits.PORT} "$@" 2>&1; echo " exit $?"; }} |\n'
+        t"    head -c {_MOST_BYTES} | tr -d '\\000'\n"
+        t"}}\n"
+        t"reply=$(! command -v openssl >/dev/null || request {tls})\n"
+        t"printf '%s\\0' \"$reply\"\n"
+        t"case $reply in *'BEGIN CERTIFICATE'*) ;; *) ! command -v bash >/dev/null || request {plain} ;; esac\n"
     )
 
     def parse(result: Result) -> PortReply:

@@ -1,8 +1,9 @@
 """The pieces of shell that find a static pod's engine, directories and containers."""
 
 from fleetrecover import limits
+from fleetrecover.model import Script
 from fleetrecover.shell.codes import KUBELET_LOST
-from fleetrecover.shell.syntax import define_shell_function, load_node_script
+from fleetrecover.shell.syntax import define_shell_function, load_node_script, sh
 
 MANIFESTS = "/etc/kubernetes/manifests"
 
@@ -22,19 +23,21 @@ DOCKER_PREFIX = "fleetrecover-pod-"
 THEIRS = 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 
 
-_OF_CRIO = "--label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system"
+_OF_CRIO = sh(t"--label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system")
 
 
-_OF_DOCKER = "--filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system"
+_OF_DOCKER = sh(
+    t"--filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system"
+)
 
 
-_DOCKER_PID = 'docker inspect --type container --format "{{.State.Pid}}"'
+_DOCKER_PID = Script('docker inspect --type container --format "{{.State.Pid}}"')
 
 
-CRICTL = "crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s"
+CRICTL = sh(t"crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s")
 
 
-_PID = 'inspect --output go-template --template "{{.info.pid}}"'
+_PID = Script('inspect --output go-template --template "{{.info.pid}}"')
 
 
 SETTINGS = (
@@ -67,23 +70,25 @@ STATIC_CONTAINERS = load_node_script("static-containers.sh")
 MEMBER = load_node_script("pod-member.sh").rstrip()
 
 
-DIRECTORIES = rf"""
+DIRECTORIES = sh(rt"""
 manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
 manifests=${{manifests:-{MANIFESTS}}}
 manifests=${{manifests%/}}
 fenced_dir=$manifests.fleetrecover
-"""
+""")
 
 
 QUERIES = (
-    define_shell_function("cri", f'{CRICTL} "$@"')
-    + define_shell_function("crio_pid", f'cri {_PID} "$1"')
-    + define_shell_function("docker_pid", f'{_DOCKER_PID} "$1"')
-    + define_shell_function("crio_etcd_ids", f'cri ps "$@" --quiet {_OF_CRIO} | only_of_pod etcd cri inspect')
+    define_shell_function("cri", t'{CRICTL} "$@"')
+    + define_shell_function("crio_pid", t'cri {_PID} "$1"')
+    + define_shell_function("docker_pid", t'{_DOCKER_PID} "$1"')
+    + define_shell_function("crio_etcd_ids", t'cri ps "$@" --quiet {_OF_CRIO} | only_of_pod etcd cri inspect')
     + define_shell_function(
-        "docker_etcd_ids", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_pod etcd docker inspect'
+        "docker_etcd_ids", t'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_pod etcd docker inspect'
     )
 )
 
 
-ENGINE = f"{MEMBER}\n{DETECT}\n{QUERIES}" + load_node_script("pod-engine.sh", FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=THEIRS)
+ENGINE = sh(t"{MEMBER}\n{DETECT}\n{QUERIES}") + load_node_script(
+    "pod-engine.sh", FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=THEIRS
+)

@@ -20,6 +20,7 @@ always does. After an interruption, the marker file KUBELET tells the next scrip
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from string.templatelib import Template
 from typing import Any
 
 from fleetrecover import bounds, limits
@@ -27,7 +28,7 @@ from fleetrecover.docker.spec import normalize_image_reference
 from fleetrecover.etcd.symptoms import REMOVED
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell import wal_dir
 from fleetrecover.shell.base import WAITING, Action, Probe
 from fleetrecover.shell.codes import NAME_TAKEN, STILL_RUNNING
@@ -52,23 +53,27 @@ from fleetrecover.shell.pod_scripts import (
 from fleetrecover.shell.syntax import (
     define_shell_function,
     flush_path,
-    flush_tree,
     join,
     load_node_script,
     printf,
     quote,
+    sh,
+    sh_lines,
+    split_lines,
 )
 
 CLI = "ctr"
 """Stands for this runtime where a command takes a container CLI."""
 KUBELET = "kubelet-to-start"
-NO_PODMAN = " without podman"
+NO_PODMAN = sh(t" without podman")
 """The suffix of the version of a CRI-O host that has no Podman to run temporary containers."""
 OWN = "kubelet"
 """Used in place of a container name for the etcd that the kubelet runs."""
 MOST = 262_144
 """Bytes of a manifest that are read."""
-ENGINE_UNIT = f"{DETECT}; case $engine in {CRIO}) unit=crio ;; {DOCKER}) unit=docker ;; *) unit=containerd ;; esac\n"
+ENGINE_UNIT = sh(
+    t"{DETECT}; case $engine in {CRIO}) unit=crio ;; {DOCKER}) unit=docker ;; *) unit=containerd ;; esac\n"
+)
 """A line that sets `unit` to the systemd unit of the kubelet's container runtime."""
 _TAKE_OVER = 6
 """Seconds to wait for the kubelet to stop a pod."""
@@ -80,10 +85,11 @@ _READ_FUNCTIONS = (
     DIRECTORIES
     + ENGINE
     + KUBELET_UNIT
-    + define_shell_function("manifest_id", '{ stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32')
+    + define_shell_function("manifest_id", Script('{ stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32'))
 )
 _FLUSH = define_shell_function(
-    "flush_manifests", 'for directory in "$manifests" "$fenced_dir"; do\n' + flush_tree('"$directory"') + "\ndone"
+    "flush_manifests",
+    sh(t'for directory in "$manifests" "$fenced_dir"; do\n') + flush_path(sh(t'"$directory"')) + sh(t"\ndone"),
 )
 """A plain `sync` would wait for every filesystem of the host, and so for a pod's dead volume."""
 _CHANGE = (
@@ -101,16 +107,12 @@ _CHANGE = (
     )
 )
 
-_MOVE_TO_TARGET = (
-    f'if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit {NAME_TAKEN};'
-    ' mv "$manifest" "$target"; flush_manifests; fi'
+_MOVE_TO_TARGET = sh(
+    t'if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit {NAME_TAKEN};'
+    t' mv "$manifest" "$target"; flush_manifests; fi'
 )
 _THERE = f"{MANIFESTS}/{{}}"
 _ASIDE = f"{MANIFESTS}.fleetrecover/{{}}"
-
-
-def _split_script_lines(functions: str) -> list[str]:
-    return functions.strip().split("\n")
 
 
 def manifest_file_name(name: str) -> str:
@@ -128,22 +130,18 @@ def manifest_name_of_file(file: str) -> str:
 
 
 def _build_pod_action(
-    name: str, lines: Sequence[str], *, timeout: float = limits.CONTAINER, undo: str = "", shown: str = ""
+    name: str, *lines: Script | Template, timeout: float = limits.CONTAINER, undo: str = "", shown: str = ""
 ) -> Action:
     """Build an action from the shell functions and `lines`. Only `lines` are displayed."""
     # `engine_responds` comes first, because an unresponsive runtime would look like one without containers.
     return Action.from_lines(
-        name,
-        [*_split_script_lines(_CHANGE), "engine_responds", *lines],
-        timeout=timeout,
-        undo=undo,
-        shown=shown or "\n".join(lines),
+        name, *split_lines(_CHANGE), t"engine_responds", *lines, timeout=timeout, undo=undo, shown=shown or sh(*lines)
     )
 
 
-def _build_start_action(name: str, lines: Sequence[str], *, undo: str = "", shown: str = "") -> Action:
+def _build_start_action(name: str, *lines: Script | Template, undo: str = "", shown: str = "") -> Action:
     """Build an action whose lines may end with `start_pod`."""
-    return replace(_build_pod_action(name, lines, timeout=_START_POD, undo=undo, shown=shown), awaits_kubelet=True)
+    return replace(_build_pod_action(name, *lines, timeout=_START_POD, undo=undo, shown=shown), awaits_kubelet=True)
 
 
 # --- reads ---
@@ -151,7 +149,7 @@ def _build_start_action(name: str, lines: Sequence[str], *, undo: str = "", show
 
 def read_pod_runtime_version() -> Probe[str]:
     """Read the runtime and its version. Fails if it does not respond, or if RKE2 or k3s manages etcd."""
-    script = f"""for distribution in rke2 k3s; do
+    script = sh(t"""for distribution in rke2 k3s; do
   if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution has its own etcd here" >&2; exit 1; fi
 done
 {DETECT}
@@ -165,7 +163,7 @@ else
   version=$(ctr version) || exit 1
   echo "containerd $(echo "$version" | sed -n '/^Server/,$s/^ *Version: *//p')"
 fi
-"""
+""")
     return Probe(Command("cli-version", script, timeout=limits.PEEK), lambda r: r.text.strip())
 
 
@@ -201,42 +199,42 @@ def _parse_manifest_listing(result: Result) -> tuple[Mapping[str, Any], ...]:
     return tuple(found)
 
 
-def _log_shell_functions(lines: int) -> str:
+def _log_shell_functions(lines: int) -> Script:
     return load_node_script("pod-log.sh", FR_LINES=lines, FR_REMOVED=REMOVED)
 
 
-def read_pod_log_files(lines: int) -> str:
+def read_pod_log_files(lines: int) -> Script:
     """Return a script that prints the log of etcd's pod without asking a container runtime."""
-    return f"manifests={MANIFESTS}\n{MEMBER}\n{_log_shell_functions(lines)}log_from_files\n"
+    return sh(t"manifests={MANIFESTS}\n{MEMBER}\n{_log_shell_functions(lines)}log_from_files\n")
 
 
 def read_pod_logs(name: str, lines: int) -> Probe[str]:
     """Read the last log lines of a temporary container, or else of each recent container of the kubelet's etcd."""
-    log = f'"$fenced_dir"/{quote(name + ".log")}'
-    script = f"""{DIRECTORIES.lstrip()}{ENGINE}{_log_shell_functions(lines)}log={log}
+    log = t'"$fenced_dir"/{name + ".log"}'
+    script = sh(t"""{DIRECTORIES.lstrip()}{ENGINE}{_log_shell_functions(lines)}log={log}
 if [ "$engine" != {DOCKER} ]; then
   if [ -e "$log" ]; then tail -n {lines} "$log"; else log_from_files; fi
 elif [ -e "$log" ]; then
-  docker logs --tail {lines} --timestamps {quote(DOCKER_PREFIX + name)} 2>&1
+  docker logs --tail {lines} --timestamps {DOCKER_PREFIX + name} 2>&1
 else
   kubelet_etcd_ids | log_from_docker
 fi
-"""
+""")
     return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=(0, 1)), lambda r: r.text)
 
 
 def read_image_digest(reference: str) -> Probe[str | None]:
     """Read an image's digest (with CRI-O or Docker, its id), or None if it is missing."""
-    ctr_filter = quote(f"name=={normalize_image_reference(reference)}")
-    script = f"""{DETECT}
+    ctr_filter = f"name=={normalize_image_reference(reference)}"
+    script = sh(t"""{DETECT}
 if [ "$engine" = {DOCKER} ]; then
-  docker inspect --type image --format '{{{{.Id}}}}' {quote(reference)} 2>/dev/null || docker version >/dev/null
+  docker inspect --type image --format '{{{{.Id}}}}' {reference} 2>/dev/null || docker version >/dev/null
 elif [ "$engine" = {CRIO} ]; then
-  {CRICTL} images --quiet {quote(reference)}
+  {CRICTL} images --quiet {reference}
 else
   ctr --namespace k8s.io images ls {ctr_filter} | sed -n '2s/.* \\(sha256:[0-9a-f]*\\) .*/\\1/p'
 fi
-"""
+""")
     asked = Command("has-image", script, timeout=limits.ENGINE, shown=f"crictl images {quote(reference)}")
     return Probe(asked, lambda r: r.text.strip() or None)
 
@@ -258,7 +256,7 @@ def build_pod_exec_argv(name: str, environment: Sequence[tuple[str, str]], words
 # --- changes ---
 
 
-def refuse_etcd_using_data(data: str, wal: str = "") -> list[str]:
+def refuse_etcd_using_data(data: str, wal: str = "") -> list[Script]:
     """Return lines that exit with STILL_RUNNING if any etcd process on the node uses the directory `data` or `wal`.
 
     An etcd counts if its `--data-dir=` names the directory, or if it has a file open there.
@@ -268,64 +266,58 @@ def refuse_etcd_using_data(data: str, wal: str = "") -> list[str]:
 
 def record_manifests(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
     """Save the manifests and the state that undo needs, in the shape of `inspect`."""
-    target, new = quote(paths.containers_file), quote(paths.containers_file + ".new")
-    one = (
-        '{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},"Manifest":"%s"}'
-    )
-    known, no_data = "|".join(map(quote, ids)) or "-", quote(paths.no_data_marker)
+    target, new = paths.containers_file, paths.containers_file + ".new"
+    one = t'{{"Id":"%s","Name":"/%s","State":{{"Status":"%s"}},"HostConfig":{{"RestartPolicy":{{"Name":"%s"}}}},"Manifest":"%s"}}'
+    known, no_data = sh(sh(*map(quote, ids), sep="|") or t"-"), paths.no_data_marker
     return _build_pod_action(
         "record-containers",
-        [
-            f"[ ! -s {target} ] || exit 0",
-            "comma=; running=$(kubelet_etcd_pids)",
-            "pod_state() {",
-            '  if [ -n "$running" ]; then echo running; elif kubelet_runs; then echo restarting; else echo exited; fi',
-            "}",
-            "{",
-            '  printf "["',
-            '  for manifest in "$manifests"/* "$fenced_dir"/*; do',
-            '    [ -f "$manifest" ] || continue',
-            '    id=$(manifest_id "$manifest")',
-            "    case $id in",
-            f"      {known})",
-            '        file=$(printf %s "${manifest##*/}" | tr -cd "A-Za-z0-9._-")',
-            "        state=exited policy=no text=$(base64 \"$manifest\" | tr -d '\\n')",
-            '        if [ "${manifest%/*}" = "$manifests" ]; then state=$(pod_state); policy=always; fi',
-            f'        printf \'%s{one}\' "$comma" "$id" "${{file%.yaml}}" "$state" "$policy" "$text"',
-            "        comma=, ;;",
-            "    esac",
-            "  done",
-            '  echo "]"',
-            f"}} >{new}",
-            f"if {wal_dir.data_exists_condition(paths, f'{data}/member')}; then rm -f {no_data}; else : >{no_data}; fi",
-            f"mv {new} {target}",
-            flush_path(paths.root),
-        ],
+        t"[ ! -s {target} ] || exit 0",
+        t"comma=; running=$(kubelet_etcd_pids)",
+        t"pod_state() {{",
+        t'  if [ -n "$running" ]; then echo running; elif kubelet_runs; then echo restarting; else echo exited; fi',
+        t"}}",
+        t"{{",
+        t'  printf "["',
+        t'  for manifest in "$manifests"/* "$fenced_dir"/*; do',
+        t'    [ -f "$manifest" ] || continue',
+        t'    id=$(manifest_id "$manifest")',
+        t"    case $id in",
+        t"      {known})",
+        t'        file=$(printf %s "${{manifest##*/}}" | tr -cd "A-Za-z0-9._-")',
+        t"        state=exited policy=no text=$(base64 \"$manifest\" | tr -d '\\n')",
+        t'        if [ "${{manifest%/*}}" = "$manifests" ]; then state=$(pod_state); policy=always; fi',
+        t'        printf \'%s{one}\' "$comma" "$id" "${{file%.yaml}}" "$state" "$policy" "$text"',
+        t"        comma=, ;;",
+        t"    esac",
+        t"  done",
+        t'  echo "]"',
+        t"}} >{new}",
+        t"if {wal_dir.data_exists_condition(paths, f'{data}/member')}; then rm -f {no_data}; else : >{no_data}; fi",
+        t"mv {new} {target}",
+        flush_path(paths.root),
         undo=_("nothing to undo"),
     )
 
 
-def _shorten_stop_grace(grace: int) -> list[str]:
+def _shorten_stop_grace(grace: int) -> list[Script]:
     """Return the line that shortens the waits for the kubelet's own stop, and for ours after it."""
-    return [f"FR_GRACE={grace} FR_TAKE_OVER={grace}"] if grace < limits.STOP_GRACE else []
+    return [sh(t"FR_GRACE={grace} FR_TAKE_OVER={grace}")] if grace < limits.STOP_GRACE else []
 
 
 def fence_pod(manifest_id: str, name: str, backup_name: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Move the manifest out of the kubelet's directory, and check that no etcd container or listener remains."""
-    kept = quote(manifest_file_name(backup_name))
+    kept = manifest_file_name(backup_name)
     return _build_pod_action(
         "fence",
-        [
-            *_shorten_stop_grace(grace),
-            f"find_manifest {quote(manifest_id)}",
-            f'target="$fenced_dir"/{kept}',
-            'mkdir -p "$fenced_dir"',
-            'if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi',
-            _MOVE_TO_TARGET,
-            f"stop_kubelet_etcd || exit {STILL_RUNNING}",
-            "ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' \"$target\" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)",
-            f'for port in $ports; do ! is_listening "$port" || exit {STILL_RUNNING}; done',
-        ],
+        *_shorten_stop_grace(grace),
+        t"find_manifest {manifest_id}",
+        t'target="$fenced_dir"/{kept}',
+        t'mkdir -p "$fenced_dir"',
+        t'if [ "${{manifest%/*}}" = "$fenced_dir" ]; then file=${{manifest##*/}}; remove_temporary "${{file%.yaml}}"; fi',
+        _MOVE_TO_TARGET,
+        t"stop_kubelet_etcd || exit {STILL_RUNNING}",
+        t"ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' \"$target\" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)",
+        t'for port in $ports; do ! is_listening "$port" || exit {STILL_RUNNING}; done',
         timeout=limits.CONTAINER + limits.STOP_GRACE,
         undo=_("the manifest {file} is moved back", file=manifest_file_name(name)),
         shown=f"mv {_THERE.format(manifest_file_name(name))} {_ASIDE.format(manifest_file_name(backup_name))}"
@@ -341,13 +333,11 @@ def activate_manifest(manifest_id: str, name: str, *, start: bool) -> Action:
     """
     return _build_start_action(
         "start" if start else "put-container-back",
-        [
-            *([] if start else ["if kubelet_runs; then systemctl stop kubelet; fi"]),
-            f"find_manifest {quote(manifest_id)}",
-            f'target="$manifests"/{quote(manifest_file_name(name))}',
-            _MOVE_TO_TARGET,
-            "start_pod" if start else 'kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
-        ],
+        *([] if start else [t"if kubelet_runs; then systemctl stop kubelet; fi"]),
+        t"find_manifest {manifest_id}",
+        t'target="$manifests"/{manifest_file_name(name)}',
+        _MOVE_TO_TARGET,
+        t"start_pod" if start else t'kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
         undo=_("move the manifest out of the kubelet's directory again"),
         shown=f"mv {_ASIDE.format(manifest_file_name(name) + '…')} {_THERE.format(manifest_file_name(name))}; "
         f"systemctl {'start' if start else 'stop'} kubelet",
@@ -361,23 +351,21 @@ def offer_manifest(manifest_id: str, name: str, timeout: int) -> Action:
     """
     return _build_pod_action(
         "offer-manifest",
-        [
-            f"find_manifest {quote(manifest_id)}",
-            f'target="$manifests"/{quote(manifest_file_name(name))}',
-            "earlier_ids=$(kubelet_etcd_ids)",
-            _MOVE_TO_TARGET,
-            f"if kubelet_runs; then patience={timeout}; else patience={2 * limits.PROMPT_KUBELET}; fi",
-            "resume_kubelet",
-            # Without an API server, the kubelets of Docker's years need nearly as long as with one that holds them.
-            f'[ "$engine" != {DOCKER} ] || exit 0',
-            f'await_container "$patience" || {{ echo {WAITING}; exit 0; }}',
-            # etcd opens its metrics port last, after the initial corruption check.
-            "port=$(sed -n 's/.*--listen-metrics-urls=[^,]*:\\([0-9][0-9]*\\).*/\\1/p' \"$target\")",
-            "tries=0",
-            f'until [ -z "$port" ] || is_listening "$port" || [ "$tries" -ge {limits.INITIAL_CHECK * 10} ]; do',
-            "  sleep 0.1; tries=$((tries + 1))",
-            "done",
-        ],
+        t"find_manifest {manifest_id}",
+        t'target="$manifests"/{manifest_file_name(name)}',
+        t"earlier_ids=$(kubelet_etcd_ids)",
+        _MOVE_TO_TARGET,
+        t"if kubelet_runs; then patience={timeout}; else patience={2 * limits.PROMPT_KUBELET}; fi",
+        t"resume_kubelet",
+        # Without an API server, the kubelets of Docker's years need nearly as long as with one that holds them.
+        t'[ "$engine" != {DOCKER} ] || exit 0',
+        t'await_container "$patience" || {{ echo {WAITING}; exit 0; }}',
+        # etcd opens its metrics port last, after the initial corruption check.
+        t"port=$(sed -n 's/.*--listen-metrics-urls=[^,]*:\\([0-9][0-9]*\\).*/\\1/p' \"$target\")",
+        t"tries=0",
+        t'until [ -z "$port" ] || is_listening "$port" || [ "$tries" -ge {limits.INITIAL_CHECK * 10} ]; do',
+        t"  sleep 0.1; tries=$((tries + 1))",
+        t"done",
     )
 
 
@@ -390,15 +378,13 @@ def write_manifest(name: str, text: str, shown: str) -> Action:
     """Install a new manifest atomically, and wait for the kubelet to start it."""
     return _build_start_action(
         f"run {name}",
-        [
-            'mkdir -p "$fenced_dir" "$manifests"',
-            f'target="$manifests"/{quote(manifest_file_name(name))}',
-            f'[ ! -e "$target" ] || exit {NAME_TAKEN}',
-            f'{{ {printf(text.encode())}; }} >"$fenced_dir/new"',
-            'mv "$fenced_dir/new" "$target"',
-            "flush_manifests",
-            "start_pod",
-        ],
+        t'mkdir -p "$fenced_dir" "$manifests"',
+        t'target="$manifests"/{manifest_file_name(name)}',
+        t'[ ! -e "$target" ] || exit {NAME_TAKEN}',
+        t'{{ {printf(text.encode())}; }} >"$fenced_dir/new"',
+        t'mv "$fenced_dir/new" "$target"',
+        t"flush_manifests",
+        t"start_pod",
         undo=_("the manifest is removed"),
         shown=shown,
     )
@@ -419,66 +405,64 @@ def run_temporary_container(
 
     The environment is passed through a pipe, never on a command line.
     """
-    absent = f'{quote(f"the image {image} is not on this node any more:")} "$puller" {quote(f"pull {quote(image)}")}'
-    given = f"printf '%s\\n' {join(env)} | " if env else ""
+    absent = t'{quote(f"the image {image} is not on this node any more:")} "$puller" {quote(sh(t"pull {image}"))}'
+    given = t"printf '%s\\n' {join(env)} | " if env else t""
     return _build_pod_action(
         f"run {name}",
-        [
-            # CRI-O deletes all images after a power failure.
-            f'if [ "$engine" = {DOCKER} ]; then puller=docker; else puller=crictl; fi',
-            f"has_image {join([image, normalize_image_reference(image)])} || {{ echo {absent} >&2; exit 1; }}",
-            'mkdir -p "$fenced_dir"',
-            f'log="$fenced_dir"/{quote(name + ".log")}',
-            ': >"$log"',
-            f'{{ {printf(manifest_text.encode())}; }} >"$fenced_dir/new"',
-            f'mv "$fenced_dir/new" "$fenced_dir"/{quote(manifest_file_name(name))}',
-            f'{given}if [ "$engine" = {DOCKER} ]; then',
-            f"  docker run --security-opt label=disable {join(docker)} >/dev/null",
-            f'elif [ "$engine" = {CRIO} ]; then',
-            # Never pull: the registry may be down with the cluster. A Podman container could not use files with another
-            # container's SELinux label.
-            '  podman run --pull never --security-opt label=disable --log-driver k8s-file --log-opt "path=$log"'
-            f" {join(podman)} >/dev/null",
-            "else",
-            f'  ctr_k8s run --detach --log-uri "file://$log" {join(ctr)} >/dev/null',
-            # A leftover manifest would look like a container that ran and exited.
-            f"fi || {{ code=$?; remove_temporary {quote(name)}",
-            f'  rm -f "$fenced_dir"/{quote(manifest_file_name(name))} "$log"; exit "$code"; }}',
-        ],
+        # CRI-O deletes all images after a power failure.
+        t'if [ "$engine" = {DOCKER} ]; then puller=docker; else puller=crictl; fi',
+        t"has_image {join([image, normalize_image_reference(image)])} || {{ echo {absent} >&2; exit 1; }}",
+        t'mkdir -p "$fenced_dir"',
+        t'log="$fenced_dir"/{name + ".log"}',
+        t': >"$log"',
+        t'{{ {printf(manifest_text.encode())}; }} >"$fenced_dir/new"',
+        t'mv "$fenced_dir/new" "$fenced_dir"/{manifest_file_name(name)}',
+        t'{given}if [ "$engine" = {DOCKER} ]; then',
+        t"  docker run --security-opt label=disable {join(docker)} >/dev/null",
+        t'elif [ "$engine" = {CRIO} ]; then',
+        # Never pull: the registry may be down with the cluster. A Podman container could not use files with another
+        # container's SELinux label.
+        t'  podman run --pull never --security-opt label=disable --log-driver k8s-file --log-opt "path=$log"'
+        t" {join(podman)} >/dev/null",
+        t"else",
+        t'  ctr_k8s run --detach --log-uri "file://$log" {join(ctr)} >/dev/null',
+        # A leftover manifest would look like a container that ran and exited.
+        t"fi || {{ code=$?; remove_temporary {name}",
+        t'  rm -f "$fenced_dir"/{manifest_file_name(name)} "$log"; exit "$code"; }}',
         timeout=limits.RUN,
         undo=_("the container is removed"),
         shown=shown,
     )
 
 
-def run_image_program_once(image: str, words: Sequence[str], mount: tuple[str, str] | None = None) -> str:
+def run_image_program_once(image: str, words: Sequence[str], mount: tuple[str, str] | None = None) -> Script:
     """Return a command that runs a program of the image to its end, without a network. `mount` is (source, target).
 
     The container that writes to a mount has a fixed name, so that one from an interrupted attempt is stopped first.
     """
-    ctr, name = "ctr --namespace k8s.io", "fleetrecover-restore" if mount else '"fleetrecover-tool-$$"'
+    ctr, name = (t"ctr --namespace k8s.io"), (t"fleetrecover-restore" if mount else t'"fleetrecover-tool-$$"')
     volume = ["-v", ":".join(mount)] if mount else []
     bind = ["--mount", f"type=bind,src={mount[0]},dst={mount[1]},options=rbind:rw"] if mount else []
     options = ["--rm", "--network=none", "--security-opt=label=disable", "--user=0:0", "-e", "ETCDCTL_API=3", *volume]
     ctr_arguments = join([*bind, normalize_image_reference(image)])
-    arguments = f"--name {name} {join([*options, '--entrypoint', words[0], image, *words[1:]])}"
-    return (
-        f'if {DETECT}; [ "$engine" = {CRIO} ]; then podman run --replace --pull=never {arguments}; '
-        f'elif [ "$engine" = {DOCKER} ]; then docker rm --force {name} >/dev/null 2>&1 || true; docker run {arguments}; '
-        f"else {{ {ctr} tasks delete --force {name}; {ctr} containers delete {name}; }} >/dev/null 2>&1 || true; "
-        f"{ctr} run --rm --env ETCDCTL_API=3 {ctr_arguments} {name} {join(words)} </dev/null; fi"
+    arguments = t"--name {name} {join([*options, '--entrypoint', words[0], image, *words[1:]])}"
+    return sh(
+        t'if {DETECT}; [ "$engine" = {CRIO} ]; then podman run --replace --pull=never {arguments}; '
+        t'elif [ "$engine" = {DOCKER} ]; then docker rm --force {name} >/dev/null 2>&1 || true; docker run {arguments}; '
+        t"else {{ {ctr} tasks delete --force {name}; {ctr} containers delete {name}; }} >/dev/null 2>&1 || true; "
+        t"{ctr} run --rm --env ETCDCTL_API=3 {ctr_arguments} {name} {join(words)} </dev/null; fi"
     )
 
 
 def list_active_static_pods(names: Sequence[str]) -> Probe[tuple[str, ...]]:
     """Read which of these static pods the kubelet keeps running."""
-    script = f"{DIRECTORIES.strip()}\n{_active_static_pods_script(names)}\n"
+    script = sh(t"{DIRECTORIES.strip()}\n{_active_static_pods_script(names)}\n")
     return Probe(Command("neighbours", script, timeout=limits.PEEK), lambda result: tuple(result.text.splitlines()))
 
 
-def _active_static_pods_script(names: Sequence[str]) -> str:
-    tests = (f'[ ! -f "$manifests"/{quote(manifest_file_name(name))} ] || echo {quote(name)}; ' for name in names)
-    return f"if systemctl is-active --quiet kubelet 2>/dev/null; then {''.join(tests)}:; fi"
+def _active_static_pods_script(names: Sequence[str]) -> Script:
+    tests = (sh(t'[ ! -f "$manifests"/{manifest_file_name(name)} ] || echo {name}; ') for name in names)
+    return sh(t"if systemctl is-active --quiet kubelet 2>/dev/null; then {sh(*tests, sep='')}:; fi")
 
 
 def record_running_dependents(paths: RunPaths, names: Sequence[str]) -> Action:
@@ -486,15 +470,15 @@ def record_running_dependents(paths: RunPaths, names: Sequence[str]) -> Action:
 
     They keep running meanwhile: no interruption can then leave a control plane's manifest out of its directory.
     """
-    target = quote(paths.path_of("stopped"))
-    lines = [
-        *_split_script_lines(DIRECTORIES),
-        "umask 077",
-        f"{_active_static_pods_script(names)} >>{target}",
+    target = paths.path_of("stopped")
+    lines = sh_lines(
+        *split_lines(DIRECTORIES),
+        t"umask 077",
+        t"{_active_static_pods_script(names)} >>{target}",
         flush_path(paths.root),
-    ]
+    )
     return Action.from_lines(
-        "stop-neighbours", lines, shown=_("record which of these static pods run; they are restarted later")
+        "stop-neighbours", *lines, shown=_("record which of these static pods run; they are restarted later")
     )
 
 
@@ -503,7 +487,8 @@ def restart_dependents(names: Sequence[str]) -> Action:
     script = load_node_script("pod-restart-dependents.sh", FR_SHORT_GRACE=limits.SHORT_GRACE)
     return _build_pod_action(
         "start-neighbours",
-        [f"set -- {join(names)}", *_split_script_lines(STATIC_CONTAINERS + script)],
+        t"set -- {join(names)}",
+        *split_lines(STATIC_CONTAINERS + script),
         timeout=limits.START_REBUILT,
         shown=f"kill THEIR-PROCESSES   (of {', '.join(names)}; the kubelet is then restarted, unless it has changed)",
     )
@@ -512,11 +497,9 @@ def restart_dependents(names: Sequence[str]) -> Action:
 def start_pod(name: str) -> Action:
     return _build_start_action(
         "start",
-        [
-            f'if [ -e "$manifests"/{quote(manifest_file_name(name))} ]; then start_pod; exit 0; fi',
-            f"if running_containers | cut -d' ' -f1 | grep -qxF {quote(name)}; then exit 0; fi",
-            f"start_temporary {quote(name)}",
-        ],
+        t'if [ -e "$manifests"/{manifest_file_name(name)} ]; then start_pod; exit 0; fi',
+        t"if running_containers | cut -d' ' -f1 | grep -qxF {name}; then exit 0; fi",
+        t"start_temporary {name}",
     )
 
 
@@ -524,41 +507,37 @@ def restart_pod(name: str) -> Action:
     """Stop a container gracefully and start it again. The kubelet restarts its own."""
     return _build_start_action(
         "restart",
-        [
-            f'if [ -e "$manifests"/{quote(manifest_file_name(name))} ]; then',
-            '  kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
-            "  start_pod",
-            "else",
-            f"  stop_container {quote(name)}",
-            f"  start_temporary {quote(name)}",
-            "fi",
-        ],
+        t'if [ -e "$manifests"/{manifest_file_name(name)} ]; then',
+        t'  kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
+        t"  start_pod",
+        t"else",
+        t"  stop_container {name}",
+        t"  start_temporary {name}",
+        t"fi",
     )
 
 
 def stop_temporary_container(name: str) -> Action:
     """Stop a temporary container. The kubelet's etcd has to be fenced instead."""
-    lines = [f'[ ! -e "$manifests"/{quote(manifest_file_name(name))} ]', f"stop_container {quote(name)}"]
-    return _build_pod_action("stop", lines, shown=f"kill ITS-PROCESS   (of the container {name})")
+    lines = sh_lines(t'[ ! -e "$manifests"/{manifest_file_name(name)} ]', t"stop_container {name}")
+    return _build_pod_action("stop", *lines, shown=f"kill ITS-PROCESS   (of the container {name})")
 
 
 def remove_run_pod(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Stop and remove an active or fenced manifest and its container, if it has that run's label."""
-    file = quote(manifest_file_name(name))
+    file = manifest_file_name(name)
     return _build_pod_action(
         "remove-container",
-        [
-            *_shorten_stop_grace(grace),
-            f'for manifest in "$manifests"/{file} "$fenced_dir"/{file}; do',
-            '  [ -e "$manifest" ] || continue',
-            f'  grep -qF {quote(f"{RUN_LABEL}: {run}")} "$manifest" || exit {NAME_TAKEN}',
-            '  if [ "${manifest%/*}" = "$manifests" ]; then',
-            '    mkdir -p "$fenced_dir"; mv "$manifest" "$fenced_dir/removed"; stop_kubelet_etcd; rm -f "$fenced_dir/removed"',
-            "  else",
-            f'    remove_temporary {quote(name)}; rm -f "$manifest" "$fenced_dir"/{quote(name + ".log")}',
-            "  fi",
-            "done",
-        ],
+        *_shorten_stop_grace(grace),
+        t'for manifest in "$manifests"/{file} "$fenced_dir"/{file}; do',
+        t'  [ -e "$manifest" ] || continue',
+        t'  grep -qF {quote(f"{RUN_LABEL}: {run}")} "$manifest" || exit {NAME_TAKEN}',
+        t'  if [ "${{manifest%/*}}" = "$manifests" ]; then',
+        t'    mkdir -p "$fenced_dir"; mv "$manifest" "$fenced_dir/removed"; stop_kubelet_etcd; rm -f "$fenced_dir/removed"',
+        t"  else",
+        t'    remove_temporary {name}; rm -f "$manifest" "$fenced_dir"/{name + ".log"}',
+        t"  fi",
+        t"done",
         timeout=limits.CONTAINER + limits.STOP_GRACE,
         undo=_("the run created this container and can create it again"),
         shown=f"kill ITS-PROCESS; remove the container {name}",
@@ -569,11 +548,9 @@ def remove_backup_manifest(manifest_id: str, name: str) -> Action:
     """Remove a backup manifest if it still has its backup name outside the kubelet's directory."""
     return _build_pod_action(
         "remove-kept-container",
-        [
-            f"find_manifest {quote(manifest_id)} 2>/dev/null || exit 0",
-            f'[ "$manifest" = "$fenced_dir"/{quote(manifest_file_name(name))} ] || exit {STILL_RUNNING}',
-            'rm -f "$manifest"',
-        ],
+        t"find_manifest {manifest_id} 2>/dev/null || exit 0",
+        t'[ "$manifest" = "$fenced_dir"/{manifest_file_name(name)} ] || exit {STILL_RUNNING}',
+        t'rm -f "$manifest"',
         undo=_("cannot be undone"),
     )
 
@@ -582,14 +559,12 @@ def remove_trials(backup_root: str, prefix: str) -> Action:
     """Remove every trial's container and copy."""
     return _build_pod_action(
         "trial-remove",
-        [
-            'for manifest in "$fenced_dir"/*.yaml; do',
-            f'  if [ -e "$manifest" ] && grep -qF {quote(f"{RUN_LABEL}: {prefix}")} "$manifest"; then',
-            '    file=${manifest##*/}; file=${file%.yaml}; remove_temporary "$file"; rm -f "$manifest" "$fenced_dir/$file.log"',
-            "  fi",
-            "done",
-            f"rm -rf -- {quote(backup_root)}/{prefix}*",
-        ],
+        t'for manifest in "$fenced_dir"/*.yaml; do',
+        t'  if [ -e "$manifest" ] && grep -qF {quote(f"{RUN_LABEL}: {prefix}")} "$manifest"; then',
+        t'    file=${{manifest##*/}}; file=${{file%.yaml}}; remove_temporary "$file"; rm -f "$manifest" "$fenced_dir/$file.log"',
+        t"  fi",
+        t"done",
+        t"rm -rf -- {backup_root}/{prefix}*",
         timeout=limits.REMOVE,
         undo=_("only temporary copies are removed"),
     )
@@ -597,43 +572,41 @@ def remove_trials(backup_root: str, prefix: str) -> Action:
 
 def transfer_to_kubelet(name: str) -> Action:
     """Hand a temporary container over to the kubelet, which restarts it from the same manifest."""
-    file = quote(manifest_file_name(name))
+    file = manifest_file_name(name)
     return _build_start_action(
         "restart-policy",
-        [
-            f'if [ ! -e "$manifests"/{file} ]; then',
-            f"  remove_temporary {quote(name)}",
-            f"  sed -i '/^ *{ROLE_LABEL}: joining$/s/joining/member/' \"$fenced_dir\"/{file}",
-            '  mkdir -p "$manifests"',
-            f'  mv "$fenced_dir"/{file} "$manifests"/{file}',
-            f'  rm -f "$fenced_dir"/{quote(name + ".log")}',
-            "  flush_manifests",
-            "fi",
-            "start_pod",
-        ],
+        t'if [ ! -e "$manifests"/{file} ]; then',
+        t"  remove_temporary {name}",
+        t"  sed -i '/^ *{ROLE_LABEL}: joining$/s/joining/member/' \"$fenced_dir\"/{file}",
+        t'  mkdir -p "$manifests"',
+        t'  mv "$fenced_dir"/{file} "$manifests"/{file}',
+        t'  rm -f "$fenced_dir"/{name + ".log"}',
+        t"  flush_manifests",
+        t"fi",
+        t"start_pod",
     )
 
 
-def _ctr_archive_command(verb: str) -> str:
+def _ctr_archive_command(verb: str) -> Script:
     """Return `ctr images export` or `import`, with `--local` where `ctr` has that flag. 1.6 rejects it.
 
     Without it, version 2 streams the archive through its transfer service, and an export exits with 0 before it has
     written the end. test_an_image_is_copied_whole_from_containerd_2
     """
-    read_flag = f"flag=$(ctr images {verb} --help | sed -n 's/^ *--local .*/--local/p')"
-    return f'{read_flag}; ctr --namespace k8s.io images {verb} ${{flag:+"$flag"}}'
+    read_flag = t"flag=$(ctr images {verb} --help | sed -n 's/^ *--local .*/--local/p')"
+    return sh(t'{read_flag}; ctr --namespace k8s.io images {verb} ${{flag:+"$flag"}}')
 
 
 def save_image(reference: str) -> Command:
     """Write an image to standard output."""
-    image, full_name = quote(reference), quote(normalize_image_reference(reference))
-    script = f"""{DETECT}
+    full_name = quote(normalize_image_reference(reference))
+    script = sh(t"""{DETECT}
 case $engine in
-  {DOCKER}) docker save {image} ;;
-  {CRIO}) podman save {image} ;;
+  {DOCKER}) docker save {reference} ;;
+  {CRIO}) podman save {reference} ;;
   *) {_ctr_archive_command("export")} - {full_name} ;;
 esac
-"""
+""")
     shown = f"ctr -n k8s.io images export - {full_name}   (or podman save, docker save)"
     return Command("image-save", script, timeout=limits.IMAGE, shown=shown, most=bounds.IMAGE)
 
@@ -642,19 +615,17 @@ def load_image(reference: str) -> Action:
     """Load an image from standard input, and check that it exists as `reference`."""
     return Action.from_lines(
         "image-load",
-        [
-            DETECT,
-            f'if [ "$engine" = {DOCKER} ]; then',
-            "  docker load >/dev/null",
-            f"  docker inspect --type image {quote(reference)} >/dev/null",
-            f'elif [ "$engine" = {CRIO} ]; then',
-            "  podman load >/dev/null",
-            f"  podman image exists {quote(reference)}",
-            "else",
-            f"  {_ctr_archive_command('import')} - >/dev/null",
-            f"  ctr --namespace k8s.io images ls -q | grep -qxF {quote(normalize_image_reference(reference))}",
-            "fi",
-        ],
+        DETECT,
+        t'if [ "$engine" = {DOCKER} ]; then',
+        t"  docker load >/dev/null",
+        t"  docker inspect --type image {reference} >/dev/null",
+        t'elif [ "$engine" = {CRIO} ]; then',
+        t"  podman load >/dev/null",
+        t"  podman image exists {reference}",
+        t"else",
+        t"  {_ctr_archive_command('import')} - >/dev/null",
+        t"  ctr --namespace k8s.io images ls -q | grep -qxF {normalize_image_reference(reference)}",
+        t"fi",
         timeout=limits.IMAGE,
         undo=_("the image stays"),
         shown="ctr -n k8s.io images import -   (or podman load, docker load)",

@@ -19,14 +19,14 @@ from fleetrecover.etcd import outline
 from fleetrecover.etcd.clock import LEASES
 from fleetrecover.facts import RESEED, RESET, AbsentDisk, DataDir, Lease, Proof, Restored, RunDir, RunManifest, WorkDir
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell import kubernetes
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.environment import THROUGH, WHO
 from fleetrecover.shell.inspect import is_up, parse_inspect_output, restart_policy_from_inspect
 from fleetrecover.shell.paths import runs_root_for_absent_disk
 from fleetrecover.shell.space import FREE_KIB, read_free_kib
-from fleetrecover.shell.syntax import define_shell_function, load_node_script, quote
+from fleetrecover.shell.syntax import define_shell_function, load_node_script, quote, sh
 from fleetrecover.util.parsing import (
     LARGEST,
     clamp_timestamp,
@@ -55,11 +55,11 @@ class Machine:
 
 
 def read_machine_identity() -> Probe[Machine]:
-    script = (
-        'say() { x=; [ ! -r "$2" ] || read -r x < "$2" || :; printf \'%s\\n\' "$1=$x"; }\n'
-        "say hostname /proc/sys/kernel/hostname\nsay machine /etc/machine-id\nsay boot /proc/sys/kernel/random/boot_id\n"
-        'date "+clock=%s.%N%nzone=%z"\necho "uid=$(id -u)"\n'
-        f"echo through=${THROUGH}\n{kubernetes.DETECT}"
+    script = sh(
+        t'say() {{ x=; [ ! -r "$2" ] || read -r x < "$2" || :; printf \'%s\\n\' "$1=$x"; }}\n'
+        t"say hostname /proc/sys/kernel/hostname\nsay machine /etc/machine-id\nsay boot /proc/sys/kernel/random/boot_id\n"
+        t'date "+clock=%s.%N%nzone=%z"\necho "uid=$(id -u)"\n'
+        t"echo through=${THROUGH}\n{kubernetes.DETECT}"
     )
 
     def parse(result: Result) -> Machine:
@@ -92,11 +92,13 @@ PEM_ENDINGS = (".pem", ".crt", ".cer", ".cert", ".key")
 
 def find_missing_files(paths: Sequence[str]) -> Probe[tuple[str, ...]]:
     """Find the paths that do not exist on the node. Empty certificates and keys count as missing."""
-    tests = "".join(
-        f"[ {'-s' if path.endswith(PEM_ENDINGS) else '-e'} {quote(path)} ] || printf '%s\\n' {quote(path)}\n"
-        for path in paths
+    tests = sh(
+        *(t"[ {'-s' if path.endswith(PEM_ENDINGS) else '-e'} {path} ] || printf '%s\\n' {path}\n" for path in paths),
+        sep="",
     )
-    return Probe(Command("missing-files", tests + "true\n", timeout=limits.PEEK), lambda r: tuple(r.text.splitlines()))
+    return Probe(
+        Command("missing-files", tests + sh(t"true\n"), timeout=limits.PEEK), lambda r: tuple(r.text.splitlines())
+    )
 
 
 @dataclass(frozen=True)
@@ -137,19 +139,6 @@ def list_data_dir(
     )
 
 
-_WORK_DIR = """
-p=@PATH@
-[ -d "$p" ] || { echo "problem=there is no such directory"; exit 0; }
-r=$(readlink -f "$p")
-case $r in *"
-"*) exit 1 ;; esac
-echo "real=$r"
-echo "free=$(@FREE@)"
-[ "$(stat -c %u "$r")" = "$(id -u)" ] || { echo "problem=it belongs to somebody else"; exit 0; }
-case $(stat -c %A "$r") in ????????w?) echo "problem=everybody may write there" ;; esac
-"""
-
-
 _RUN = re.compile(r"[a-z][A-Za-z0-9_-]*(\.[A-Za-z0-9_-]+)*")
 """Run names are validated because they go into paths on every node and on the workstation."""
 
@@ -162,7 +151,17 @@ def probe_work_dir(path: str) -> Probe[WorkDir]:
         real = values.get("real", path)
         return WorkDir(path, real, int(_parse_number(values.get("free") or "0")) * 1024, values.get("problem"))
 
-    script = _WORK_DIR.replace("@FREE@", read_free_kib('"$r"')).replace("@PATH@", quote(path))
+    script = sh(t"""
+p={path}
+[ -d "$p" ] || {{ echo "problem=there is no such directory"; exit 0; }}
+r=$(readlink -f "$p")
+case $r in *"
+"*) exit 1 ;; esac
+echo "real=$r"
+echo "free=$({read_free_kib(sh(t'"$r"'))})"
+[ "$(stat -c %u "$r")" = "$(id -u)" ] || {{ echo "problem=it belongs to somebody else"; exit 0; }}
+case $(stat -c %A "$r") in ????????w?) echo "problem=everybody may write there" ;; esac
+""")
     return Probe(Command("work-dir", script, timeout=limits.PEEK), parse)
 
 
@@ -565,9 +564,9 @@ def read_two_wal_outlines(first: str, skip: int, second: str) -> Probe[tuple[Pro
     return Probe(command, parse)
 
 
-def _format_outline_command(path: str, skip: int) -> str:
-    leases = f"{LEASES.decode()} {outline.LEASE_WITHIN} {outline.COMMITTED_LEASES} {outline.MAX_LEASES}"
-    return f"LC_ALL=C perl -e {quote(load_node_script('wal-outline.pl'))} -- {quote(path)} {skip} {leases}"
+def _format_outline_command(path: str, skip: int) -> Script:
+    leases = t"{LEASES.decode()} {outline.LEASE_WITHIN} {outline.COMMITTED_LEASES} {outline.MAX_LEASES}"
+    return sh(t"LC_ALL=C perl -e {quote(load_node_script('wal-outline.pl'))} -- {path} {skip} {leases}")
 
 
 def _parse_verified_offset(label: str, result: Result) -> int | None:
@@ -615,7 +614,9 @@ def _parse_sent_content(path: str, result: Result, skip: int) -> tuple[int, byte
     return skip, body
 
 
-_PACK = "if command -v gzip >/dev/null; then pack() { gzip -1 -c; }; else pack() { cat; }; echo unpacked >&2; fi\n"
+_PACK = Script(
+    "if command -v gzip >/dev/null; then pack() { gzip -1 -c; }; else pack() { cat; }; echo unpacked >&2; fi\n"
+)
 
 
 def _gunzip_if_packed(result: Result, data: bytes, most: int, path: str) -> bytes:
@@ -625,9 +626,12 @@ def _gunzip_if_packed(result: Result, data: bytes, most: int, path: str) -> byte
 
 def read_byte_ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list[bytes]]:
     """Read (offset, size) byte ranges of a file. A range past the end comes back short."""
-    lines = _PACK + "".join(
-        f"tail -c +{offset + 1} {quote(path)} | head -c {size} | pack | od -An -v -tx1 | tr -d ' \\n'; echo\n"
-        for offset, size in wanted
+    lines = _PACK + sh(
+        *(
+            t"tail -c +{offset + 1} {path} | head -c {size} | pack | od -An -v -tx1 | tr -d ' \\n'; echo\n"
+            for offset, size in wanted
+        ),
+        sep="",
     )
 
     def parse(result: Result) -> list[bytes]:
@@ -651,7 +655,7 @@ def read_byte_ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list
 
     # Allow for hexadecimal, and for gzip's overhead on incompressible data.
     most = bounds.MIB + sum(2 * (size + size // 1000 + 64) for __, size in wanted)
-    return Probe(Command("ranges", f"[ -r {quote(path)} ] || exit 1\n{lines}", timeout=limits.PAGES, most=most), parse)
+    return Probe(Command("ranges", sh(t"[ -r {path} ] || exit 1\n{lines}"), timeout=limits.PAGES, most=most), parse)
 
 
 _WORTH_PACKING = 128 * 1024
@@ -659,11 +663,11 @@ _WORTH_PACKING = 128 * 1024
 
 def read_file_part(path: str, offset: int, size: int) -> Probe[bytes]:
     """Read `size` bytes of a file from `offset` on."""
-    script = f"[ -r {quote(path)} ] || exit 1\ntail -c +{offset + 1} {quote(path)} 2>/dev/null | head -c {size}"
-    command = Command("file-part", f"{script}\n", timeout=limits.SEGMENT, most=size + bounds.MIB)
+    script = t"[ -r {path} ] || exit 1\ntail -c +{offset + 1} {path} 2>/dev/null | head -c {size}"
+    command = Command("file-part", sh(t"{script}\n"), timeout=limits.SEGMENT, most=size + bounds.MIB)
     if size < _WORTH_PACKING:
         return Probe(command, lambda result: result.stdout)
-    packing = replace(command, script=f"{_PACK}{script} | pack\n")
+    packing = replace(command, script=sh(t"{_PACK}{script} | pack\n"))
     return Probe(packing, lambda result: _gunzip_if_packed(result, result.stdout, size, path))
 
 
@@ -676,8 +680,8 @@ def read_database_pages(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[d
 
     That saves a round trip for each level of the tree. The result is empty if the node has no 64-bit perl.
     """
-    numbers = " ".join(f"{offset} {size}" for offset, size in wanted)
-    perl = f"LC_ALL=C perl -e {quote(load_node_script('database-pages.pl'))} -- {quote(path)} {_READ_AHEAD} {numbers}"
+    numbers = sh(*(t"{offset} {size}" for offset, size in wanted), sep=" ")
+    perl = t"LC_ALL=C perl -e {quote(load_node_script('database-pages.pl'))} -- {path} {_READ_AHEAD} {numbers}"
     most = bounds.MIB + sum(size + size // 1000 + _RANGE.size for __, size in wanted)
 
     def parse(result: Result) -> dict[tuple[int, int], bytes]:
@@ -689,17 +693,17 @@ def read_database_pages(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[d
                 return {}  # perl was killed, and a short range would look like the end of the file
         return found
 
-    return Probe(Command("ranges", f"{_PACK}{perl} 2>/dev/null | pack\n", timeout=limits.PAGES, most=most), parse)
+    return Probe(Command("ranges", sh(t"{_PACK}{perl} 2>/dev/null | pack\n"), timeout=limits.PAGES, most=most), parse)
 
 
-def list_member_files_script(wal: str) -> str:
+def list_member_files_script(wal: str) -> Script:
     """Return a script that prints the size and path of etcd's files in the current `member` directory."""
-    segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
-    return (
-        f"for f in {segments} snap/*.snap snap/db snap/*.snap.db; do\n"
-        "  case $f in /*) n=$f ;; *) n=$PWD/$f ;; esac\n"
-        '  if [ -f "$f" ]; then stat -c "%s $n" "$f"; fi\n'
-        "done\n"
+    segments = t"{wal}/*.wal" if wal else t"wal/*.wal"
+    return sh(
+        t"for f in {segments} snap/*.snap snap/db snap/*.snap.db; do\n"
+        t"  case $f in /*) n=$f ;; *) n=$PWD/$f ;; esac\n"
+        t'  if [ -f "$f" ]; then stat -c "%s $n" "$f"; fi\n'
+        t"done\n"
     )
 
 
@@ -709,20 +713,20 @@ def read_file_stamps(member_dir: str, wal: str = "") -> Probe[bytes]:
     The result is empty if a file was written in the last two seconds, because it may change again within one clock
     tick.
     """
-    segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
-    script = (
-        f"cd {quote(member_dir)} 2>/dev/null || exit 0\n"
-        "now=$(date +%s)\n"
-        f'said=$(stat -c "%Y %i %s %y %z %n" {segments} snap/* 2>/dev/null)\n'
-        'for when in $(printf "%s\\n" "$said" | cut -d" " -f1); do [ "$when" -lt $((now - 2)) ] || exit 0; done\n'
-        'printf "%s" "$said"\n'
+    segments = t"{wal}/*.wal" if wal else t"wal/*.wal"
+    script = sh(
+        t"cd {member_dir} 2>/dev/null || exit 0\n"
+        t"now=$(date +%s)\n"
+        t'said=$(stat -c "%Y %i %s %y %z %n" {segments} snap/* 2>/dev/null)\n'
+        t'for when in $(printf "%s\\n" "$said" | cut -d" " -f1); do [ "$when" -lt $((now - 2)) ] || exit 0; done\n'
+        t'printf "%s" "$said"\n'
     )
     return Probe(Command("stamps", script, timeout=limits.PEEK), lambda r: r.stdout)
 
 
 def list_member_files(member_dir: str, wal: str = "") -> Probe[tuple[WalFile, ...]]:
     """List the WAL segments, snapshots and database of a `member` directory. `wal` is its separate WAL directory."""
-    script = f"cd {quote(member_dir)} || exit 1\n{list_member_files_script(wal)}"
+    script = sh(t"cd {member_dir} || exit 1\n{list_member_files_script(wal)}")
     return Probe(
         Command("member-files", script, timeout=limits.PEEK),
         lambda r: tuple(_parse_size_and_path(x) for x in r.text.splitlines()),
@@ -731,7 +735,7 @@ def list_member_files(member_dir: str, wal: str = "") -> Probe[tuple[WalFile, ..
 
 def read_file_head(path: str, limit: int = bounds.MIB) -> Probe[bytes]:
     """Read the first `limit` bytes of a small file, such as a certificate."""
-    return Probe(Command("file", f"head -c {limit} {quote(path)}\n", timeout=limits.PEEK), lambda r: r.stdout)
+    return Probe(Command("file", sh(t"head -c {limit} {path}\n"), timeout=limits.PEEK), lambda r: r.stdout)
 
 
 def _parse_key_value_lines(text: str) -> dict[str, str]:

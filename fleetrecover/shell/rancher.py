@@ -7,7 +7,7 @@ from fleetrecover.etcd.wrappers import EtcdProcess
 from fleetrecover.model import Command, Result
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.paths import DEFAULT_DATA
-from fleetrecover.shell.syntax import quote
+from fleetrecover.shell.syntax import sh
 from fleetrecover.util.text import clean_path
 
 HOME = "/var/lib/rancher"
@@ -40,7 +40,7 @@ _RKE_FLAGS = (
 def read_rancher_etcd_process(volume: str, environment: Mapping[str, str]) -> Probe[EtcdProcess]:
     """Read how Rancher starts the etcd whose files are in `volume`, the host path of HOME. It need not be running."""
     # The link of an upgraded install is absolute, and so means another place on the host.
-    script = f"""v={quote(volume)}
+    script = sh(t"""v={volume}
 if [ -L "$v/{_K3S}" ] || [ -d "$v/{_K3S}" ]; then
   d=$(readlink "$v/{_K3S}") || d={HOME}/{_K3S}
   echo "k3s $d"
@@ -49,7 +49,7 @@ if [ -L "$v/{_K3S}" ] || [ -d "$v/{_K3S}" ]; then
 elif [ -d "$v/etcd" ] && [ ! -e "$v/management-state/etcd" ]; then
   echo "rke {HOME}/etcd"
 fi
-"""
+""")
 
     def parse(result: Result) -> EtcdProcess:
         first, *rest = result.text.splitlines() or ["plain management-state/etcd"]
@@ -68,5 +68,7 @@ fi
 
 def probe_default_member_data() -> Probe[bool]:
     """Check whether the host may have a member's data in the default directory. It may if that cannot be entered."""
-    script = f"if [ -d {DEFAULT_DATA}/member ] || {{ [ -d {DEFAULT_DATA} ] && [ ! -x {DEFAULT_DATA} ]; }}; then echo yes; fi\n"
+    script = sh(
+        t"if [ -d {DEFAULT_DATA}/member ] || {{ [ -d {DEFAULT_DATA} ] && [ ! -x {DEFAULT_DATA} ]; }}; then echo yes; fi\n"
+    )
     return Probe(Command("other-etcd-data", script, timeout=limits.PEEK), lambda result: bool(result.text.strip()))

@@ -11,13 +11,13 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import flag_to_env_variable
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell import ownership, pods, wal_dir
 from fleetrecover.shell.base import Action, Probe, action_with_default_umask
 from fleetrecover.shell.codes import NO_SPACE, OCCUPIED
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.shell.space import check_free_kib
-from fleetrecover.shell.syntax import flush_path, flush_tree, join, quote, write_file
+from fleetrecover.shell.syntax import flush_path, join, quote, sh, sh_lines, write_file
 from fleetrecover.util.parsing import load_json
 
 
@@ -34,7 +34,7 @@ ON_HOST = ""
 """Used in place of `cli` if the binaries are on the host. `image` then names etcd (`/usr/bin/etcd:v3.5.30`)."""
 
 
-def _format_tool_command(cli: str, image: str, *words: str, mount: tuple[str, str] | None = None) -> str:
+def _format_tool_command(cli: str, image: str, *words: str, mount: tuple[str, str] | None = None) -> Script:
     if cli == pods.CLI:
         return pods.run_image_program_once(image, words, mount)
     if cli == ON_HOST:
@@ -46,8 +46,8 @@ def _format_tool_command(cli: str, image: str, *words: str, mount: tuple[str, st
     return join((cli, *fixed, *options, *entry))
 
 
-_NO_ETCDUTL = (
-    '*env:*etcdutl*"No such file"* | *etcdutl*"executable file not found"* | *"executable file"*etcdutl*"not found"*'
+_NO_ETCDUTL = sh(
+    t'*env:*etcdutl*"No such file"* | *etcdutl*"executable file not found"* | *"executable file"*etcdutl*"not found"*'
 )
 """Shell patterns for how env, runc and crun report that the program is missing."""
 
@@ -59,23 +59,23 @@ def detect_restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
     The tool's name is empty if etcd needs `etcdutl` and there is none.
     """
 
-    def try_tool(tool: str) -> str:
-        return (
-            f"if text=$({_format_tool_command(cli, image, tool, 'snapshot', 'restore', '--help')} 2>&1) &&"
-            ' case "$text" in *--data-dir*) true;; *) false;; esac; then\n'
-            f'  echo tool={tool}; case "$text" in *--bump-revision*) echo bumps=1;; esac; exit 0\nfi'
+    def try_tool(tool: str) -> Script:
+        return sh(
+            t"if text=$({_format_tool_command(cli, image, tool, 'snapshot', 'restore', '--help')} 2>&1) &&"
+            t' case "$text" in *--data-dir*) true;; *) false;; esac; then\n'
+            t'  echo tool={tool}; case "$text" in *--bump-revision*) echo bumps=1;; esac; exit 0\nfi'
         )
 
     print_version = _format_tool_command(cli, image, "etcd", "--version")
-    script = (
-        f"version=$({print_version} 2>/dev/null | sed -n 's/^etcd Version: *//p') || true\n"
-        'echo "version=$version"\n'
-        f'case "$version" in 3.[0-4].*) ;; *)\n{try_tool("etcdutl")};;\nesac\n'
+    script = sh(
+        t"version=$({print_version} 2>/dev/null | sed -n 's/^etcd Version: *//p') || true\n"
+        t'echo "version=$version"\n'
+        t'case "$version" in 3.[0-4].*) ;; *)\n{try_tool("etcdutl")};;\nesac\n'
         # A host whose server alone was upgraded may have an older etcdctl, which still restores.
-        f"etcdutl_text=${{text:-}}\n{try_tool('etcdctl')}\n"
-        f'case "$version" in "" | 3.[0-5].*) ;; *)\n  text=$etcdutl_text\n'
-        f'  case "$text" in {_NO_ETCDUTL}) echo tool=; exit 0;; esac;;\nesac\n'
-        'echo "$text" >&2; exit 1\n'
+        t"etcdutl_text=${{text:-}}\n{try_tool('etcdctl')}\n"
+        t'case "$version" in "" | 3.[0-5].*) ;; *)\n  text=$etcdutl_text\n'
+        t'  case "$text" in {_NO_ETCDUTL}) echo tool=; exit 0;; esac;;\nesac\n'
+        t'echo "$text" >&2; exit 1\n'
     )
 
     def parse(result: Result) -> RestoreTool:
@@ -137,21 +137,17 @@ def restore_snapshot_into(
     need_kib = size // 1024 + 70 * 1024
     return action_with_default_umask(
         f"restore-{part}",
-        [
-            f"[ ! -d {quote(posixpath.join(target, 'member'))} ] || exit 0",
-            f"rm -rf -- {quote(work)} {quote(target)}",
-            *check_free_kib(
-                quote(paths.root), str(need_kib), f'echo "{need_kib} KiB needed, $free KiB free" >&2; exit {NO_SPACE}'
-            ),
-            f"[ -s {quote(snapshot)} ]",
-            _format_tool_command(cli, image, *words, mount=(paths.root, seen)) + " >/dev/null",
-            f"[ -s {quote(posixpath.join(work, 'member', 'snap', 'db'))} ]",
-            *(ownership.chown_data_dir(work, owner) if owner else []),
-            f"chmod 700 {quote(work)}",
-            flush_path(work),
-            f"mv {quote(work)} {quote(target)}",
-            flush_path(paths.root),
-        ],
+        t"[ ! -d {posixpath.join(target, 'member')} ] || exit 0",
+        t"rm -rf -- {work} {target}",
+        *check_free_kib(paths.root, need_kib, sh(t'echo "{need_kib} KiB needed, $free KiB free" >&2; exit {NO_SPACE}')),
+        t"[ -s {snapshot} ]",
+        _format_tool_command(cli, image, *words, mount=(paths.root, seen)) + sh(t" >/dev/null"),
+        t"[ -s {posixpath.join(work, 'member', 'snap', 'db')} ]",
+        *(ownership.chown_data_dir(work, owner) if owner else []),
+        t"chmod 700 {work}",
+        flush_path(work),
+        t"mv {work} {target}",
+        flush_path(paths.root),
         timeout=2 * limits.disk_io_timeout(size, limits.RUN),
         undo=_("rm -rf {target} (made from the snapshot)", target=target),
     )
@@ -203,7 +199,7 @@ def boot_restored_trial(cli: str, image: str, paths: RunPaths, container: str, e
         *trial_etcd_flags(TRIAL_MOUNT, environment),
     ]
     return action_with_default_umask(
-        "boot-trial", [f"{join(words)} >/dev/null"], timeout=limits.CONTAINER, undo=_("the container is removed")
+        "boot-trial", t"{join(words)} >/dev/null", timeout=limits.CONTAINER, undo=_("the container is removed")
     )
 
 
@@ -211,7 +207,7 @@ def remove_run_subdirs(paths: RunPaths, *parts: str) -> Action:
     """Remove data that was restored from the snapshot only for testing."""
     return action_with_default_umask(
         "remove-part",
-        [f"rm -rf -- {quote(paths.path_of(part))}" for part in parts],
+        *(t"rm -rf -- {paths.path_of(part)}" for part in parts),
         timeout=limits.REMOVE,
         undo=_("restore it from the snapshot again"),
     )
@@ -226,8 +222,8 @@ def remove_staged_parts(paths: RunPaths, *, with_snapshot: bool = False) -> Acti
 
 def inherit_snapshot(paths: RunPaths, earlier: RunPaths) -> Action:
     """Move an earlier restore's copy of its snapshot into this run's directory. The original may no longer exist."""
-    theirs, ours = quote(earlier.path_of("snapshot.db")), quote(paths.path_of("snapshot.db"))
-    return action_with_default_umask("inherit-snapshot", [f"[ ! -e {theirs} ] || mv -f {theirs} {ours}"])
+    theirs, ours = earlier.path_of("snapshot.db"), paths.path_of("snapshot.db")
+    return action_with_default_umask("inherit-snapshot", t"[ ! -e {theirs} ] || mv -f {theirs} {ours}")
 
 
 def write_run_json_file(paths: RunPaths, name: str, value: Mapping[str, object]) -> Action:
@@ -235,7 +231,7 @@ def write_run_json_file(paths: RunPaths, name: str, value: Mapping[str, object])
     content = json.dumps(value, sort_keys=True, indent=1).encode() + b"\n"
     return action_with_default_umask(
         f"write-{name}",
-        [write_file(paths.path_of(name), content, 0o600)],
+        write_file(paths.path_of(name), content, 0o600),
         shown=_("write {path}", path=paths.path_of(name)),
         undo="a record",
     )
@@ -264,20 +260,20 @@ class RestoreState:
 
 
 def read_restore_progress(paths: RunPaths) -> Probe[RestoreState]:
-    tests = "".join(
-        f"[ ! -e {quote(paths.path_of(part))} ] || echo part={part}\n" for part in ("snapshot.db", "adopted")
+    tests = sh(
+        *(t"[ ! -e {paths.path_of(part)} ] || echo part={part}\n" for part in ("snapshot.db", "adopted")), sep=""
     )
-    tests += "".join(
-        f"[ ! -d {quote(paths.path_of(part))}/member ] || echo part={part}\n"
-        for part in ("restored", "trial", "original")
+    tests += sh(
+        *(t"[ ! -d {paths.path_of(part)}/member ] || echo part={part}\n" for part in ("restored", "trial", "original")),
+        sep="",
     )
-    tests += f"[ ! -e {quote(paths.path_of('original'))}/{wal_dir.NO_MEMBER} ] || echo part=original\n"
-    note, stopped = quote(paths.path_of("restore.json")), quote(paths.path_of("stopped"))
-    trial = quote(paths.path_of("trial.json"))
-    script = (
-        f"{tests}[ ! -f {note} ] || {{ printf 'note='; tr -d '\\n' < {note}; echo; }}\n"
-        f"[ ! -f {trial} ] || {{ printf 'trial='; tr -d '\\n' < {trial}; echo; }}\n"
-        f"[ ! -f {stopped} ] || sed 's/^/stopped=/' {stopped}\n"
+    tests += sh(t"[ ! -e {paths.path_of('original')}/{wal_dir.NO_MEMBER} ] || echo part=original\n")
+    note, stopped = paths.path_of("restore.json"), paths.path_of("stopped")
+    trial = paths.path_of("trial.json")
+    script = sh(
+        t"{tests}[ ! -f {note} ] || {{ printf 'note='; tr -d '\\n' < {note}; echo; }}\n"
+        t"[ ! -f {trial} ] || {{ printf 'trial='; tr -d '\\n' < {trial}; echo; }}\n"
+        t"[ ! -f {stopped} ] || sed 's/^/stopped=/' {stopped}\n"
     )
 
     def parse(result: Result) -> RestoreState:
@@ -309,24 +305,22 @@ def install_restored_data(paths: RunPaths, data: str, label: str = "") -> Action
     A move keeps the SELinux label of the run's directory, which etcd may not write, so the data is labelled first. A missing
     data directory gets `label`, or else the policy's default.
     """
-    labelled = f"chcon {quote(label)}" if label else "restorecon"
+    labelled = t"chcon {label}" if label else t"restorecon"
     source, member = posixpath.join(paths.path_of("restored"), "member"), posixpath.join(data, "member")
     return action_with_default_umask(
         "adopt-restored",
-        [
-            f"[ ! -e {quote(paths.path_of('adopted'))} ] || exit 0",
-            f"if [ -e {quote(member)} ]; then [ ! -e {quote(source)} ] || exit {OCCUPIED}; else",
-            f"  [ -d {quote(data)} ] || {{ mkdir -p {quote(data)}; {labelled} {quote(data)} 2>/dev/null || true; }}",
-            f"  {ownership.chown_data_dir_like_member(source, data)}",
-            f'  like={quote(paths.path_of("original/member"))}; [ -e "$like" ] || like={quote(data)}',
-            f'  chcon -R --reference="$like" {quote(source)} 2>/dev/null || true',
-            *(f"  {line}" for line in wal_dir.install_wal_of_copy(paths, "restored")),
-            f"  mv {quote(source)} {quote(member)}",
-            "fi",
-            f"rmdir {quote(paths.path_of('restored'))} 2>/dev/null || true",
-            f": > {quote(paths.path_of('adopted'))}",
-            flush_path(data),
-        ],
+        t"[ ! -e {paths.path_of('adopted')} ] || exit 0",
+        t"if [ -e {member} ]; then [ ! -e {source} ] || exit {OCCUPIED}; else",
+        t"  [ -d {data} ] || {{ mkdir -p {data}; {labelled} {data} 2>/dev/null || true; }}",
+        t"  {ownership.chown_data_dir_like_member(source, data)}",
+        t'  like={paths.path_of("original/member")}; [ -e "$like" ] || like={data}',
+        t'  chcon -R --reference="$like" {source} 2>/dev/null || true',
+        *(t"  {line}" for line in wal_dir.install_wal_of_copy(paths, "restored")),
+        t"  mv {source} {member}",
+        t"fi",
+        t"rmdir {paths.path_of('restored')} 2>/dev/null || true",
+        t": > {paths.path_of('adopted')}",
+        flush_path(data),
         undo=_("mv {member} away, then the original back", member=quote(member)),
     )
 
@@ -357,9 +351,8 @@ def inspect_dependents(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent,
     template = (
         "{{.Name}} {{.Id}} {{.State.Status}} {{.HostConfig.RestartPolicy.Name}} {{.State.StartedAt}} {{.RestartCount}}"
     )
-    script = "".join(
-        f"{quote(cli)} inspect --type container -f {quote(template)} {quote(name)} 2>/dev/null || true\n"
-        for name in names
+    script = sh(
+        *(t"{cli} inspect --type container -f {template} {name} 2>/dev/null || true\n" for name in names), sep=""
     )
 
     def parse(result: Result) -> tuple[Dependent, ...]:
@@ -371,12 +364,12 @@ def inspect_dependents(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent,
                 found.append(Dependent(words[0].lstrip("/"), words[1], words[2], policy, words[-2], int(words[-1])))
         return tuple(found)
 
-    return Probe(Command("neighbours", script or "true\n", timeout=limits.LISTING), parse)
+    return Probe(Command("neighbours", sh(script or t"true\n"), timeout=limits.LISTING), parse)
 
 
 def create_stopped_list(paths: RunPaths) -> Action:
     """Create the list of the containers that the run has stopped, if it does not exist."""
-    return Action.from_lines("begin-stop", ["umask 077", f"touch {quote(paths.path_of('stopped'))}"]).with_outline()
+    return Action.from_lines("begin-stop", t"umask 077", t"touch {paths.path_of('stopped')}").with_outline()
 
 
 def stop_dependent_containers(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:
@@ -384,20 +377,20 @@ def stop_dependent_containers(cli: str, paths: RunPaths, names: Sequence[str]) -
 
     `CLI stop` keeps the restart policy, so the container starts again after a reboot, as it should.
     """
-    target = quote(paths.path_of("stopped"))
-    stop = f"{quote(cli)} stop -t 15"
-    lines = ["umask 077", f"touch {target}"]
+    target = paths.path_of("stopped")
+    stop = sh(t"{cli} stop -t 15")
+    lines = sh_lines(t"umask 077", t"touch {target}")
     for name in names:
-        state = f"$({quote(cli)} inspect --type container -f '{{{{.State.Running}}}}' {quote(name)} 2>/dev/null || echo gone)"
-        lines += [
-            f'if [ "{state}" = true ]; then',
-            f"  grep -qxF {quote(name)} {target} || {{ echo {quote(name)} >> {target}; {flush_tree(target)}; }}",
-            f"  {stop} {quote(name)} >/dev/null",
-            "fi",
-        ]
+        state = t"$({cli} inspect --type container -f '{{{{.State.Running}}}}' {name} 2>/dev/null || echo gone)"
+        lines += sh_lines(
+            t'if [ "{state}" = true ]; then',
+            t"  grep -qxF {name} {target} || {{ echo {name} >> {target}; {flush_path(target)}; }}",
+            t"  {stop} {name} >/dev/null",
+            t"fi",
+        )
     action = action_with_default_umask(
         "stop-neighbours",
-        lines,
+        *lines,
         timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=f"{cli} start {' '.join(names)}",
     )
@@ -405,10 +398,10 @@ def stop_dependent_containers(cli: str, paths: RunPaths, names: Sequence[str]) -
 
 
 def start_dependent_containers(cli: str, names: Sequence[str]) -> Action:
-    lines = [f"{quote(cli)} start {quote(name)} >/dev/null" for name in names]
+    lines = [sh(t"{cli} start {name} >/dev/null") for name in names]
     return action_with_default_umask(
         "start-neighbours",
-        lines or [":"],
+        *(lines or [sh(t":")]),
         timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=_("they are stopped again"),
     )
@@ -416,5 +409,5 @@ def start_dependent_containers(cli: str, names: Sequence[str]) -> Action:
 
 def read_operating_system() -> Probe[str]:
     """Read the host's operating system as Docker reports it; empty if it is unknown."""
-    script = "sed -n 's/^PRETTY_NAME=//p' /etc/os-release 2>/dev/null || true\n"
+    script = sh(t"sed -n 's/^PRETTY_NAME=//p' /etc/os-release 2>/dev/null || true\n")
     return Probe(Command("operating-system", script, timeout=limits.PEEK), lambda result: result.text.strip())

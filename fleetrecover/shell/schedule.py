@@ -9,19 +9,28 @@ from dataclasses import KW_ONLY, dataclass, replace
 from fleetrecover import limits
 from fleetrecover.errors import FormatError
 from fleetrecover.language import _
-from fleetrecover.model import Command
+from fleetrecover.model import Command, Script
 from fleetrecover.shell import pods
 from fleetrecover.shell.base import Action, Probe, action_with_default_umask
 from fleetrecover.shell.etcdctl import LOGIN, Etcdctl
 from fleetrecover.shell.pod_scripts import MANIFESTS
 from fleetrecover.shell.restore import ON_HOST
 from fleetrecover.shell.space import FREE_KIB
-from fleetrecover.shell.syntax import define_shell_function, flush_file, join, load_node_script, quote, write_file
+from fleetrecover.shell.syntax import (
+    define_shell_function,
+    flush_file,
+    join,
+    load_node_script,
+    quote,
+    sh,
+    sh_lines,
+    write_file,
+)
 from fleetrecover.util.parsing import parse_bounded_int
 
 UNIT = "fleetrecover-snapshot"
-_BORN = '$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)'
-_LOOP_LIVES = f'[ -n "$other" ] && [ "{_BORN}" = "${{other##*-}}" ]'
+_BORN = Script('$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)')
+_LOOP_LIVES = sh(t'[ -n "$other" ] && [ "{_BORN}" = "${{other##*-}}" ]')
 _MARK = re.compile(r"mark=(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
 _LONGEST_LINE = 32768  # several paths; shlex takes quadratic time
 SYSTEMD, CRON, LOOP = "systemd", "cron", "loop"
@@ -88,13 +97,13 @@ class SchedulePaths:
 
 def detect_scheduler() -> Probe[str]:
     """Detect the node's scheduler: `systemd`, `cron`, or else `loop`."""
-    script = (
-        "if [ -d /run/systemd/system ] && command -v systemctl >/dev/null 2>&1; then\n"
-        '  case "$(systemctl is-system-running 2>/dev/null)" in\n'
-        "    running|degraded|starting|initializing|maintenance) echo systemd; exit 0;;\n  esac\nfi\n"
-        "if [ -d /etc/cron.d ]; then\n  for p in /proc/[0-9]*/comm; do\n"
-        '    read -r c < "$p" 2>/dev/null || continue\n'
-        '    case "$c" in cron|crond) echo cron; exit 0;; esac\n  done\nfi\necho loop\n'
+    script = sh(
+        t"if [ -d /run/systemd/system ] && command -v systemctl >/dev/null 2>&1; then\n"
+        t'  case "$(systemctl is-system-running 2>/dev/null)" in\n'
+        t"    running|degraded|starting|initializing|maintenance) echo systemd; exit 0;;\n  esac\nfi\n"
+        t"if [ -d /etc/cron.d ]; then\n  for p in /proc/[0-9]*/comm; do\n"
+        t'    read -r c < "$p" 2>/dev/null || continue\n'
+        t'    case "$c" in cron|crond) echo cron; exit 0;; esac\n  done\nfi\necho loop\n'
     )
     return Probe(Command("scheduler", script, timeout=limits.PEEK), lambda r: r.text.strip() or LOOP)
 
@@ -152,13 +161,13 @@ _NEW_MARKS = "NR <= earlier + 0 { seen[$0]; next } !($0 in seen)"
 _NARROWED_MARKS = 'NR == FNR { own[$0]; next } $0 in own && $1 + 0 < low + 0 { sub(/^[0-9]+/, "" low) } 1'
 
 
-def _define_mark_functions(**variables: object) -> str:
-    return define_shell_function("flush", flush_file('"$1"')) + load_node_script("snapshot-marks.sh", **variables)
+def _define_mark_functions(**variables: object) -> Script:
+    return define_shell_function("flush", flush_file(sh(t'"$1"'))) + load_node_script("snapshot-marks.sh", **variables)
 
 
-def _is_script_for(paths: SchedulePaths, instance: str) -> str:
+def _is_script_for(paths: SchedulePaths, instance: str) -> Script:
     own = f" container={quote(instance)}"
-    return f"grep -qF -e {quote(own + ' ')} -e {quote(own + ';')} {quote(paths.script)}"
+    return sh(t"grep -qF -e {own + ' '} -e {own + ';'} {paths.script}")
 
 
 def mark_snapshots(paths: SchedulePaths, instance: str, lost: Sequence[LostRevisions], *, record: str = "") -> Action:
@@ -166,64 +175,64 @@ def mark_snapshots(paths: SchedulePaths, instance: str, lost: Sequence[LostRevis
 
     The marks that are new are also added to the file `record`, for `narrow_marks`.
     """
-    marks = quote(paths.marks_file)
-    marking = [f"mark {each.low} {each.high} {each.since}" for each in lost]
+    marks = paths.marks_file
+    marking = [sh(t"mark {each.low} {each.high} {each.since}") for each in lost]
     if record:
-        marking = [
-            f"earlier=0; [ ! -e {marks} ] || earlier=$(wc -l < {marks})",
+        marking = sh_lines(
+            t"earlier=0; [ ! -e {marks} ] || earlier=$(wc -l < {marks})",
             *marking,
-            f'[ ! -e {marks} ] || awk -v earlier="$earlier" {quote(_NEW_MARKS)} {marks} >> {quote(record)}',
-        ]
-    lines = [
-        "umask 077",
+            t'[ ! -e {marks} ] || awk -v earlier="$earlier" {_NEW_MARKS} {marks} >> {record}',
+        )
+    lines = sh_lines(
+        t"umask 077",
         _define_mark_functions(dir=paths.snapshots, home=paths.home, prefix=PREFIX),
-        f"[ ! -f {quote(paths.script)} ] || {_is_script_for(paths, instance)} || spared=$prefix",
+        t"[ ! -f {paths.script} ] || {_is_script_for(paths, instance)} || spared=$prefix",
         *marking,
-    ]
-    return action_with_default_umask("mark-snapshots", lines, shown=f"list the snapshots in {paths.marks_file}")
+    )
+    return action_with_default_umask("mark-snapshots", *lines, shown=f"list the snapshots in {paths.marks_file}")
 
 
 def narrow_marks(paths: SchedulePaths, record: str, revision: int) -> Action:
     """Let the marks in the file `record` cover only the snapshots after `revision`. It can be repeated."""
-    marks, narrowed = quote(paths.marks_file), quote(f"{paths.marks_file}.new")
-    lines = [
-        "umask 077",
-        f"if [ ! -s {quote(record)} ] || [ ! -e {marks} ]; then exit 0; fi",
-        f"awk -v low={revision} {quote(_NARROWED_MARKS)} {quote(record)} {marks} > {narrowed}",
+    marks, narrowed = paths.marks_file, f"{paths.marks_file}.new"
+    lines = sh_lines(
+        t"umask 077",
+        t"if [ ! -s {record} ] || [ ! -e {marks} ]; then exit 0; fi",
+        t"awk -v low={revision} {_NARROWED_MARKS} {record} {marks} > {narrowed}",
         flush_file(narrowed),
-        f"mv {narrowed} {marks}",
-    ]
-    return action_with_default_umask("narrow-marks", lines)
+        t"mv {narrowed} {marks}",
+    )
+    return action_with_default_umask("narrow-marks", *lines)
 
 
 def mark_named_snapshots(paths: SchedulePaths, names: Sequence[str]) -> Action:
     """Mark these snapshots, whatever their revision."""
-    target = quote(paths.marks_file)
-    lines = [
-        "umask 077",
-        f"mkdir -p {quote(paths.home)}",
-        f"printf '0 {ANY_REVISION} %s\\n' {join(names)} >> {target}",
+    target = paths.marks_file
+    lines = sh_lines(
+        t"umask 077",
+        t"mkdir -p {paths.home}",
+        t"printf '0 {ANY_REVISION} %s\\n' {join(names)} >> {target}",
         flush_file(target),
-    ]
-    return action_with_default_umask("mark-snapshots", lines)
+    )
+    return action_with_default_umask("mark-snapshots", *lines)
 
 
 def record_installed_data(paths: SchedulePaths, instance: str, data_dir: str) -> Action:
     """Tell the schedule of the etcd `instance` that a run has replaced its data, so that it does not see a wipe."""
-    record, snap = quote(paths.data_file), quote(posixpath.join(data_dir, "member/snap"))
-    lines = [
-        f"if [ ! -f {record} ] || [ ! -d {snap} ] || ! {_is_script_for(paths, instance)}; then exit 0; fi",
-        f"stat -L -c {quote(_DIRECTORY_IDENTITY)} {snap} > {record}",
-    ]
-    return action_with_default_umask("record-installed-data", lines, timeout=limits.PEEK)
+    record, snap = paths.data_file, posixpath.join(data_dir, "member/snap")
+    lines = sh_lines(
+        t"if [ ! -f {record} ] || [ ! -d {snap} ] || ! {_is_script_for(paths, instance)}; then exit 0; fi",
+        t"stat -L -c {_DIRECTORY_IDENTITY} {snap} > {record}",
+    )
+    return action_with_default_umask("record-installed-data", *lines, timeout=limits.PEEK)
 
 
 def read_when_runs_stopped(container: str, run_dirs: Sequence[str]) -> Probe[int]:
     """Read the Unix time at which one of these runs last stopped a dependent container, or 0 if none did."""
     records = join(posixpath.join(path, "stopped") for path in run_dirs)
-    script = (
-        f'for f in {records}; do\n  [ -e "$f" ] || continue\n'
-        f'  if grep -qxF {quote(container)} "$f"; then stat -c %Y "$f"; else [ $? = 1 ] || exit 1; fi\ndone\n'
+    script = sh(
+        t'for f in {records}; do\n  [ -e "$f" ] || continue\n'
+        t'  if grep -qxF {container} "$f"; then stat -c %Y "$f"; else [ $? = 1 ] || exit 1; fi\ndone\n'
     )
     command = Command("stopped-by-runs", script, timeout=limits.PEEK)
     return Probe(command, lambda result: max(map(parse_bounded_int, result.text.split()), default=0))
@@ -240,18 +249,18 @@ def build_schedule_script(
     given = join([word for entry in (*environment, *inherited) for word in ("-e", entry)])
     filled = [entry for entry in environment if not entry.endswith("=")]  # an empty variable is not an absent option
     if cli == ON_HOST:
-        client_command, image = join(["env", *filled, "etcdctl"]), "true"
+        client_command, image = join(["env", *filled, "etcdctl"]), sh(t"true")
     elif cli == pods.CLI:
         client_command = join(pods.build_pod_exec_argv(pods.OWN, [], [*filled, "etcdctl"]))
-        manifest = quote(f"{MANIFESTS}/{pods.manifest_file_name(container)}")
-        image = f"sed -n 's|^[ -]*image: *[^[:alnum:]]*\\([[:alnum:]./:@_-]*\\).*|\\1|p' {manifest}"
+        manifest = f"{MANIFESTS}/{pods.manifest_file_name(container)}"
+        image = sh(t"sed -n 's|^[ -]*image: *[^[:alnum:]]*\\([[:alnum:]./:@_-]*\\).*|\\1|p' {manifest}")
     else:
-        image = '"$cli" inspect --type container -f "{{.Config.Image}}" "$container"'
-        client_command = f'"$cli" exec {given} "$container" etcdctl'
+        image = sh(t'"$cli" inspect --type container -f "{{{{.Config.Image}}}}" "$container"')
+        client_command = sh(t'"$cli" exec {given} "$container" etcdctl')
     if ctl.logs_in:
-        client_command = f'ETCDCTL_USER=$(cat "$home/login") {client_command} --dial-timeout={limits.ETCD_LOGIN:g}s'
+        client_command = sh(t'ETCDCTL_USER=$(cat "$home/login") {client_command} --dial-timeout={limits.ETCD_LOGIN:g}s')
     functions = (
-        define_shell_function("ctl", f'{client_command} "$@"') + define_shell_function("etcd_image", image) + FREE_KIB
+        define_shell_function("ctl", t'{client_command} "$@"') + define_shell_function("etcd_image", image) + FREE_KIB
     )
     functions += _define_mark_functions()
     return f"#!/bin/sh\n# Written by fleetrecover; changes are lost.\n{functions}" + load_node_script(
@@ -305,66 +314,67 @@ def install_schedule(
     With `db_size`, in bytes, the script first takes a snapshot. If that fails, so does the action, but the schedule is
     installed and tries again.
     """
-    first_snapshot = [] if db_size is None else [f"sh {quote(paths.script)} first </dev/null || first=$?"]
-    lines = [
-        f"mkdir -p {quote(paths.home)} {quote(paths.snapshots)}",
-        f"chmod 700 {quote(paths.home)}",
+    first_snapshot = [] if db_size is None else [sh(t"sh {paths.script} first </dev/null || first=$?")]
+    lines = sh_lines(
+        t"mkdir -p {paths.home} {paths.snapshots}",
+        t"chmod 700 {paths.home}",
         write_file(paths.script, script.encode(), 0o700),
         *([write_file(paths.members_file, members, 0o600)] if members else []),
-        f"rm -f {quote(paths.login_file)}",
-        *([f"""(umask 077; printf '%s' "${LOGIN}" > {quote(paths.login_file)})"""] if login else []),
+        t"rm -f {paths.login_file}",
+        *([t"""(umask 077; printf '%s' "${LOGIN}" > {paths.login_file})"""] if login else []),
         *first_snapshot,
         *_remove_scheduler_entries(paths),
-    ]
+    )
     if scheduler_name == SYSTEMD:
-        lines += [
+        lines += sh_lines(
             *(write_file(path, text.encode(), 0o644) for path, text in build_timer_unit_files(paths, tick).items()),
-            "systemctl daemon-reload",
-            f"systemctl enable --now {UNIT}.timer >/dev/null",
-            f"systemctl is-active {UNIT}.timer >/dev/null",
-            flush_file("/etc/systemd/system/timers.target.wants"),  # or a power cut loses the link that enables it
-        ]
+            t"systemctl daemon-reload",
+            t"systemctl enable --now {UNIT}.timer >/dev/null",
+            t"systemctl is-active {UNIT}.timer >/dev/null",
+            flush_file(sh(t"/etc/systemd/system/timers.target.wants")),  # or a power cut loses the link that enables it
+        )
     elif scheduler_name == CRON:
         script_word = quote(paths.script).replace("%", r"\%")  # cron takes a bare one for the end of the line
         line = f"# Written by fleetrecover\n* * * * * root /bin/sh {script_word} due >/dev/null 2>&1\n"
         lines.append(write_file(f"/etc/cron.d/{UNIT}", line.encode(), 0o644))
     else:
-        lines += [
-            f"setsid sh {quote(paths.script)} loop </dev/null >/dev/null 2>&1 &",
-            f'pid=$!; echo "$pid-$(sed -e "s/.*) //" /proc/$pid/stat | cut -d" " -f20)" > {quote(paths.pid_file)}',
-        ]
+        lines += sh_lines(
+            t"setsid sh {paths.script} loop </dev/null >/dev/null 2>&1 &",
+            t'pid=$!; echo "$pid-$(sed -e "s/.*) //" /proc/$pid/stat | cut -d" " -f20)" > {paths.pid_file}',
+        )
     return action_with_default_umask(
         "install-schedule",
-        [*lines, '[ -z "${first:-}" ]'],
+        *lines,
+        t'[ -z "${{first:-}}" ]',
         timeout=limits.CHANGE + 2 * limits.disk_io_timeout(db_size or 0, limits.CONTAINER),
         shown=f"write {paths.script} and have {scheduler_name} run it",
         undo="snapshot unschedule",
     )
 
 
-def _remove_scheduler_entries(paths: SchedulePaths) -> list[str]:
+def _remove_scheduler_entries(paths: SchedulePaths) -> list[Script]:
     """Return lines that remove the previous timer, cron entry or loop. The script and the snapshots stay."""
-    return [
-        f"if [ -e /etc/systemd/system/{UNIT}.timer ]; then systemctl disable --now {UNIT}.timer >/dev/null 2>&1 || true;",
-        f"  rm -f /etc/systemd/system/{UNIT}.timer /etc/systemd/system/{UNIT}.service; systemctl daemon-reload || true; fi",
-        f"rm -f /etc/cron.d/{UNIT}",
-        f'other=$(cat {quote(paths.pid_file)} 2>/dev/null) || other=""',
-        f'if {_LOOP_LIVES}; then kill "${{other%%-*}}"; fi',
-        f"rm -f {quote(paths.pid_file)}",
-    ]
+    return sh_lines(
+        t"if [ -e /etc/systemd/system/{UNIT}.timer ]; then systemctl disable --now {UNIT}.timer >/dev/null 2>&1 || true;",
+        t"  rm -f /etc/systemd/system/{UNIT}.timer /etc/systemd/system/{UNIT}.service; systemctl daemon-reload || true; fi",
+        t"rm -f /etc/cron.d/{UNIT}",
+        t'other=$(cat {paths.pid_file} 2>/dev/null) || other=""',
+        t'if {_LOOP_LIVES}; then kill "${{other%%-*}}"; fi',
+        t"rm -f {paths.pid_file}",
+    )
 
 
 def remove_schedule(paths: SchedulePaths) -> Action:
     """Remove the schedule, and wait for a snapshot that it is taking. The snapshots stay."""
-    lines = [
+    lines = sh_lines(
         *_remove_scheduler_entries(paths),
-        f"rm -f {join([paths.script, paths.members_file, paths.login_file, paths.data_file])}",
+        t"rm -f {join([paths.script, paths.members_file, paths.login_file, paths.data_file])}",
         # A run that cron or the loop has started would still add and delete snapshots.
-        f'other=$(cat {quote(paths.home)}/lock/pid 2>/dev/null) || other=""',
-        f"while [ -d {quote(paths.home)}/lock ] && {_LOOP_LIVES}; do sleep 1; done",
-    ]
+        t'other=$(cat {paths.home}/lock/pid 2>/dev/null) || other=""',
+        t"while [ -d {paths.home}/lock ] && {_LOOP_LIVES}; do sleep 1; done",
+    )
     return action_with_default_umask(
-        "remove-schedule", lines, undo="snapshot schedule", shown=f"remove {paths.script} and what runs it"
+        "remove-schedule", *lines, undo="snapshot schedule", shown=f"remove {paths.script} and what runs it"
     )
 
 
@@ -419,7 +429,7 @@ class ScheduleStatus:
 def read_schedule_status(paths: SchedulePaths) -> Probe[ScheduleStatus]:
     """Read a node's schedule, its last result and its marks. It fails if the login user may not read them."""
     script = (
-        define_shell_function("is_loop_running", f"other=$(cat {quote(paths.pid_file)} 2>/dev/null)\n{_LOOP_LIVES}")
+        define_shell_function("is_loop_running", t"other=$(cat {paths.pid_file} 2>/dev/null)\n{_LOOP_LIVES}")
         + _define_mark_functions()
         + load_node_script("schedule-status.sh", dir=paths.snapshots, home=paths.home, prefix=PREFIX, unit=UNIT)
     )

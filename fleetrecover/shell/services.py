@@ -18,11 +18,12 @@ instance a unit is running. An isolated copy has its own unit, in /run, and its 
 
 import base64
 from collections.abc import Sequence
+from string.templatelib import Template
 
 from fleetrecover import limits
 from fleetrecover.etcd.output import NEXT_LOG
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell import pods, wal_dir
 from fleetrecover.shell.base import Action, Probe
 from fleetrecover.shell.codes import NAME_TAKEN, STILL_RUNNING
@@ -30,7 +31,17 @@ from fleetrecover.shell.data_users import refuse_processes_on_data
 from fleetrecover.shell.distributions import ETCDCTL_BY_CURL
 from fleetrecover.shell.paths import RUN_DROP_IN, RunPaths
 from fleetrecover.shell.restore import Dependent
-from fleetrecover.shell.syntax import define_shell_function, flush_path, flush_tree, join, load_node_script, quote
+from fleetrecover.shell.syntax import (
+    define_shell_function,
+    double_quote,
+    flush_path,
+    join,
+    load_node_script,
+    quote,
+    sh,
+    sh_lines,
+    split_lines,
+)
 from fleetrecover.shell.units import DEPENDENTS, DOES_NOT_START, RUNS_ON, SETTINGS
 
 RECORDS = "/var/lib/fleetrecover/services"
@@ -58,7 +69,7 @@ LIBRARY = load_node_script(
 """Shell functions for every script here. They avoid `systemctl show --value`, which needs systemd 230."""
 
 CHANGES = (
-    define_shell_function("flush", flush_tree('"$1"'))
+    define_shell_function("flush", flush_path(sh(t'"$1"')))
     + DEPENDENTS
     + load_node_script(
         "service-changes.sh",
@@ -72,10 +83,10 @@ CHANGES = (
 
 
 def _build_service_action(
-    name: str, *lines: str, timeout: float = limits.CONTAINER, undo: str = "", shown: str = ""
+    name: str, *lines: Script | Template, timeout: float = limits.CONTAINER, undo: str = "", shown: str = ""
 ) -> Action:
-    library = [*LIBRARY.strip().split("\n"), *CHANGES.strip().split("\n")]
-    return Action.from_lines(name, [*library, *lines], timeout=timeout, undo=undo, shown=shown or "\n".join(lines))
+    library = [*split_lines(LIBRARY), *split_lines(CHANGES)]
+    return Action.from_lines(name, *library, *lines, timeout=timeout, undo=undo, shown=shown or sh(*lines))
 
 
 # --- reads ---
@@ -86,19 +97,19 @@ _DESCRIBE = _FIND_ETCDCTL + load_node_script("service-describe.sh", FR_PROPERTIE
 
 def read_systemd_version() -> Probe[str]:
     """Read systemd's version. Fails if systemd does not respond."""
-    script = f"""{LIBRARY}
+    script = sh(t"""{LIBRARY}
 command -v systemctl >/dev/null 2>&1 || {{ echo 'systemctl: not found' >&2; exit 1; }}
 version=$(systemctl show -p Version) || exit 1
 printf '%s\\n' "$version" | sed 's/^Version=//'
-"""
+""")
     return Probe(Command("systemd-version", script, timeout=limits.PEEK), lambda r: r.text.strip())
 
 
 FIND = "PATH=$PATH:/usr/local/bin:/usr/bin:/opt/bin:/usr/local/sbin:/usr/sbin"
 """A login without a profile may lack these directories."""
-INNER = """for distribution in k3s rke2; do
+INNER = sh(t"""for distribution in k3s rke2; do
   if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution"; fi
-done"""
+done""")
 """Prints the distributions that have etcd data at their default path."""
 
 
@@ -122,11 +133,11 @@ def list_etcd_services(name: str) -> Probe[tuple[str, ...]]:
 
 def read_service_state(name: str) -> Probe[tuple[str, str, str] | None]:
     """Read the id, status and creating run (or "") of the named instance, or None if it does not exist."""
-    script = f"""{LIBRARY}
-instance=$(instance_named {quote(name)})
+    script = sh(t"""{LIBRARY}
+instance=$(instance_named {name})
 [ -n "$instance" ] || exit 0
 printf '%s\\n%s\\n%s\\n' "$instance" "$(instance_status "$instance")" "$(cat "$records/$instance/run" 2>/dev/null)"
-"""
+""")
 
     def parse(result: Result) -> tuple[str, str, str] | None:
         lines = [*result.text.split("\n"), "", "", ""]
@@ -137,14 +148,14 @@ printf '%s\\n%s\\n%s\\n' "$instance" "$(instance_status "$instance")" "$(cat "$r
 
 def read_service_logs(name: str, lines: int) -> Probe[str]:
     """Read the last log lines of the named instance's unit, and on RKE2 those of etcd's pod."""
-    script = f"""{LIBRARY}
-instance=$(instance_named {quote(name)})
+    script = sh(t"""{LIBRARY}
+instance=$(instance_named {name})
 [ -n "$instance" ] || exit 0
 unit=${{instance%%+*}}
 {load_node_script("journal.sh", FR_LINES=lines, FR_NEXT_LOG=NEXT_LOG)}
 [ "$instance" = "$unit" ] && is_distribution "$unit" && [ "$distribution" = rke2 ] || exit 0
 echo "$FR_NEXT_LOG"
-{pods.read_pod_log_files(lines)}"""
+{pods.read_pod_log_files(lines)}""")
     return Probe(Command("service-logs", script, timeout=limits.PEEK), lambda r: r.text)
 
 
@@ -154,7 +165,7 @@ IN_SERVER = f'{FIND}\n{ETCDCTL_BY_CURL}exec env "$@"\n'
 """Like INSIDE, for the etcd of a k3s or RKE2 server, whose host need not have etcdctl."""
 
 
-def refuse_open_data_files(data: str, wal: str) -> list[str]:
+def refuse_open_data_files(data: str, wal: str) -> list[Script]:
     """Return lines that exit with STILL_RUNNING if a process has a file open below `data` or `wal`.
 
     Deleted files count too, because the process may write there again.
@@ -166,9 +177,8 @@ def refuse_open_data_files(data: str, wal: str) -> list[str]:
 
 
 def read_dependent_services(names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-    listed = " ".join(map(quote, names))
-    script = f"""{LIBRARY}
-for service in {listed}; do
+    script = sh(t"""{LIBRARY}
+for service in {join(names)}; do
   unit=$service.service
   is_loaded "$unit" || continue
   case $(unit_property "$unit" ActiveState) in
@@ -178,27 +188,27 @@ for service in {listed}; do
   printf '%s %s %s %s %s 0\\n' "$service" "$unit" "$state" "$(restart_policy "$unit")" "${{started:-0}}"
 done
 true
-"""
+""")
 
     def parse(result: Result) -> tuple[Dependent, ...]:
         rows = [line.split() for line in result.text.splitlines()]
         return tuple(Dependent(row[0], row[1], row[2], row[3], row[4], 0) for row in rows if len(row) == 6)
 
-    return Probe(Command("neighbours", script if names else "true\n", timeout=limits.LISTING), parse)
+    return Probe(Command("neighbours", sh(script if names else t"true\n"), timeout=limits.LISTING), parse)
 
 
 def stop_dependent_services(paths: RunPaths, names: Sequence[str]) -> Action:
     """Stop the named services in order, recording each running one before it is stopped."""
-    target = quote(paths.path_of("stopped"))
+    target = paths.path_of("stopped")
     return _build_service_action(
         "stop-neighbours",
-        f"touch {target}",
-        f"for service in {' '.join(map(quote, names))}; do",
-        '  case $(unit_property "$service.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac',
-        f'  grep -qxF "$service" {target} || {{ echo "$service" >>{target}; {flush_path(paths.root)}; }}',
-        '  record_dependents "$service.service"',
-        '  systemctl stop -- "$service.service"',
-        "done",
+        t"touch {target}",
+        t"for service in {join(names)}; do",
+        t'  case $(unit_property "$service.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac',
+        t'  grep -qxF "$service" {target} || {{ echo "$service" >>{target}; {flush_path(paths.root)}; }}',
+        t'  record_dependents "$service.service"',
+        t'  systemctl stop -- "$service.service"',
+        t"done",
         timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=f"systemctl start {' '.join(names)}",
         shown=f"systemctl stop {' '.join(names)}, those that run",
@@ -207,11 +217,11 @@ def stop_dependent_services(paths: RunPaths, names: Sequence[str]) -> Action:
 
 def start_dependent_services(names: Sequence[str]) -> Action:
     """Start the named services in order, and then the units that systemd has stopped along with them."""
-    starts = [f"systemctl start -- {quote(name)}.service" for name in names]
+    starts = [sh(t"systemctl start -- {name}.service") for name in names]
     return _build_service_action(
         "start-neighbours",
         *starts,
-        *(f"start_dependents {quote(name)}.service" for name in names),
+        *(t"start_dependents {name}.service" for name in names),
         timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=_("they are stopped again"),
         shown="\n".join(starts),
@@ -223,24 +233,24 @@ def start_dependent_services(names: Sequence[str]) -> Action:
 
 def record_services(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
     """Save the instances' state in the shape of `inspect`, and whether the node has data, once."""
-    target, there = quote(paths.containers_file), wal_dir.data_exists_condition(paths, f"{data}/member")
+    target, there = paths.containers_file, wal_dir.data_exists_condition(paths, f"{data}/member")
     return _build_service_action(
         "record-containers",
-        f"[ ! -s {target} ] || exit 0",
-        f"data_dir={quote(data)}",
-        *(_DESCRIBE + load_node_script("service-record.sh")).strip().split("\n"),
-        f"print_instances {join(ids)} >{target}.new",
-        f"if {there}; then rm -f {quote(paths.no_data_marker)}; else : >{quote(paths.no_data_marker)}; fi",
-        f"mv {target}.new {target}",
+        t"[ ! -s {target} ] || exit 0",
+        t"data_dir={data}",
+        *split_lines(_DESCRIBE + load_node_script("service-record.sh")),
+        t"print_instances {join(ids)} >{target}.new",
+        t"if {there}; then rm -f {paths.no_data_marker}; else : >{paths.no_data_marker}; fi",
+        t"mv {target}.new {target}",
         flush_path(paths.root),
         undo=_("nothing to undo"),
         shown=f"write down what {', '.join(ids) or 'none'} was to {paths.containers_file}",
     )
 
 
-def _shorten_stop_grace(grace: int) -> list[str]:
+def _shorten_stop_grace(grace: int) -> list[Script]:
     """Return the line that makes `stop_unit` kill etcd after a short grace. The full one is the unit's own timeout."""
-    return [f"kill_after={grace}"] if grace < limits.STOP_GRACE else []
+    return [sh(t"kill_after={grace}")] if grace < limits.STOP_GRACE else []
 
 
 def fence_service(instance_id: str, backup_name: str, *, grace: int = limits.STOP_GRACE) -> Action:
@@ -250,12 +260,12 @@ def fence_service(instance_id: str, backup_name: str, *, grace: int = limits.STO
     return _build_service_action(
         "fence",
         *_shorten_stop_grace(grace),
-        f"instance={quote(instance_id)} unit={quote(unit)}",
-        f'rename_instance "$instance" {quote(backup_name)}',
+        t"instance={instance_id} unit={unit}",
+        t'rename_instance "$instance" {backup_name}',
         # The unit may be running another instance by now.
-        'case $(current_instance "$unit") in',
-        '  "$instance"|"") block_unit "$unit"; remove_override "$unit"; reload_systemd; stop_unit "$unit" ;;',
-        "esac",
+        t'case $(current_instance "$unit") in',
+        t'  "$instance"|"") block_unit "$unit"; remove_override "$unit"; reload_systemd; stop_unit "$unit" ;;',
+        t"esac",
         undo=f"rm {SETTINGS}/{unit}.d/{HELD}; systemctl daemon-reload; systemctl start {unit}, where it ran",
         shown=f"write {SETTINGS}/{unit}.d/{HELD}: AssertPathExists=…; systemctl daemon-reload; systemctl stop {unit}{kill}",
     )
@@ -269,17 +279,17 @@ def restore_and_start_service(
     A removed member leaves a tombstone in `data`. It is renamed, since k3s and RKE2 would move the data away and
     rejoin.
     """
-    unit, stone = instance_id.partition("+")[0], quote(f"{data}/tombstone")
-    there = f'[ -e {stone} ] && [ -d {quote(f"{data}/member/wal")} ] && is_distribution "${{instance%%+*}}"'
+    unit, stone = instance_id.partition("+")[0], f"{data}/tombstone"
+    there = t'[ -e {stone} ] && [ -d {quote(f"{data}/member/wal")} ] && is_distribution "${{instance%%+*}}"'
     return _build_service_action(
         "start" if start else "put-container-back",
-        f"instance={quote(instance_id)}",
-        f'rename_instance "$instance" {quote(name)}',
-        *([f"if {there}; then mv {stone} {stone}.was; fi"] if data else []),
-        'if [ "$(current_instance "${instance%%+*}")" != "$instance" ]; then assign_unit "$instance"; fi',
-        *(['is_running "$instance" || start_unit "${instance%%+*}"'] if start else []),
+        t"instance={instance_id}",
+        t'rename_instance "$instance" {name}',
+        *([t"if {there}; then mv {stone} {stone}.was; fi"] if data else []),
+        t'if [ "$(current_instance "${{instance%%+*}}")" != "$instance" ]; then assign_unit "$instance"; fi',
+        *([t'is_running "$instance" || start_unit "${{instance%%+*}}"'] if start else []),
         *(
-            ['if [ "$(restart_policy "$instance")" != no ]; then block_unit "${instance%%+*}"; reload_systemd; fi']
+            [t'if [ "$(restart_policy "$instance")" != no ]; then block_unit "${{instance%%+*}}"; reload_systemd; fi']
             if block_autostart
             else []
         ),
@@ -291,23 +301,25 @@ def restore_and_start_service(
 def control_service(verb: str, name: str) -> Action:
     """Start, stop or restart the named instance."""
     lines = {
-        "start": [
-            'if ! is_running "$instance"; then',
-            '  [ "$(current_instance "$unit")" = "$instance" ] || assign_unit "$instance"',
-            '  start_unit "$unit"',
-            "fi",
-        ],
+        "start": sh_lines(
+            t'if ! is_running "$instance"; then',
+            t'  [ "$(current_instance "$unit")" = "$instance" ] || assign_unit "$instance"',
+            t'  start_unit "$unit"',
+            t"fi",
+        ),
         "stop": [
-            'if [ "$(current_instance "$unit")" = "$instance" ] || is_running "$instance"; then stop_unit "$unit"; fi'
+            sh(
+                t'if [ "$(current_instance "$unit")" = "$instance" ] || is_running "$instance"; then stop_unit "$unit"; fi'
+            )
         ],
-        "restart": ['stop_unit "$unit"', 'start_unit "$unit"'],
+        "restart": sh_lines(t'stop_unit "$unit"', t'start_unit "$unit"'),
     }
-    find = [
-        f"instance=$(instance_named {quote(name)})",
-        f'[ -n "$instance" ] || {{ echo "there is no service {name}" >&2; exit 1; }}',
-    ]
+    find = sh_lines(
+        t"instance=$(instance_named {name})",
+        t'[ -n "$instance" ] || {{ echo {double_quote(f"there is no service {name}")} >&2; exit 1; }}',
+    )
     return _build_service_action(
-        verb, *find, "unit=${instance%%+*}", *lines[verb], shown=f"systemctl {verb} {quote(name)}"
+        verb, *find, t"unit=${{instance%%+*}}", *lines[verb], shown=f"systemctl {verb} {quote(name)}"
     )
 
 
@@ -316,7 +328,7 @@ def restore_service_name(instance_id: str, current_name: str, name: str) -> Acti
     shown = f"note that {instance_id} is {name} again, was {current_name}"
     return _build_service_action(
         "give-name-back",
-        f"rename_instance {quote(instance_id)} {quote(name)}",
+        t"rename_instance {instance_id} {name}",
         undo=_("it is {old_name} again", old_name=current_name),
         shown=shown,
     )
@@ -328,11 +340,11 @@ def set_service_autostart(name: str, policy: str) -> Action:
     wanted = "enabled" if verb == "disable" else "disabled"
     return _build_service_action(
         "restart-policy",
-        f"instance=$(instance_named {quote(name)}); unit=${{instance%%+*}}",
-        f'if [ "$instance" != "$unit" ]; then echo {quote(policy)} >"$records/$instance/policy"; fi',
+        t"instance=$(instance_named {name}); unit=${{instance%%+*}}",
+        t'if [ "$instance" != "$unit" ]; then echo {policy} >"$records/$instance/policy"; fi',
         # The process keeps running meanwhile.
-        'assign_unit "$instance"',
-        f'if [ "$(unit_property "$unit" UnitFileState)" = {wanted} ]; then systemctl {verb} -- "$unit"; fi',
+        t'assign_unit "$instance"',
+        t'if [ "$(unit_property "$unit" UnitFileState)" = {wanted} ]; then systemctl {verb} -- "$unit"; fi',
         shown=f"systemctl {verb} {quote(name)}",
     )
 
@@ -342,10 +354,10 @@ def remove_run_service(name: str, run: str, *, grace: int = limits.STOP_GRACE) -
     return _build_service_action(
         "remove-container",
         *_shorten_stop_grace(grace),
-        f"instance=$(instance_named {quote(name)})",
-        '[ -n "$instance" ] || exit 0',
-        f'[ "$(cat "$records/$instance/run" 2>/dev/null)" = {quote(run)} ] || exit {NAME_TAKEN}',
-        'remove_instance "$instance"',
+        t"instance=$(instance_named {name})",
+        t'[ -n "$instance" ] || exit 0',
+        t'[ "$(cat "$records/$instance/run" 2>/dev/null)" = {run} ] || exit {NAME_TAKEN}',
+        t'remove_instance "$instance"',
         undo=_("the run created this service and can create it again"),
         shown=f"systemctl stop {quote(name)}; remove what run {run} has written for it",
     )
@@ -355,13 +367,13 @@ def remove_backup_service(instance_id: str, name: str) -> Action:
     """Remove a backup instance. The node's own unit file stays, and stays fenced unless another instance uses it."""
     return _build_service_action(
         "remove-kept-container",
-        f"instance={quote(instance_id)}",
-        f'[ -e "$records/$instance/name" ] && [ "$(cat "$records/$instance/name")" = {quote(name)} ] || exit 0',
-        f'! is_running "$instance" || exit {STILL_RUNNING}',
-        "case $instance in",
-        '  *+*) remove_instance "$instance" ;;',
-        '  *) : >"$records/$instance/gone"; rm -f "$records/$instance/name" ;;',
-        "esac",
+        t"instance={instance_id}",
+        t'[ -e "$records/$instance/name" ] && [ "$(cat "$records/$instance/name")" = {name} ] || exit 0',
+        t'! is_running "$instance" || exit {STILL_RUNNING}',
+        t"case $instance in",
+        t'  *+*) remove_instance "$instance" ;;',
+        t'  *) : >"$records/$instance/gone"; rm -f "$records/$instance/name" ;;',
+        t"esac",
         shown=f"forget {name}: {instance_id} stays held",
     )
 
@@ -370,10 +382,10 @@ def remove_trials(backup_root: str) -> Action:
     """Remove every trial's service and copy."""
     return _build_service_action(
         "trial-remove",
-        'for record in "$records"/*+*; do',
-        '  case $(cat "$record/run" 2>/dev/null) in trial-*) remove_instance "${record##*/}" ;; esac',
-        "done",
-        f"rm -rf -- {quote(backup_root)}/trial-*",
+        t'for record in "$records"/*+*; do',
+        t'  case $(cat "$record/run" 2>/dev/null) in trial-*) remove_instance "${{record##*/}}" ;; esac',
+        t"done",
+        t"rm -rf -- {backup_root}/trial-*",
         timeout=limits.REMOVE,
         undo=_("only temporary copies are removed"),
     )
@@ -387,26 +399,25 @@ def launch_service(name: str, *, files: dict[str, str], isolated: bool, unit: st
     """
     service = f"{name}.service"
     writes = [
-        f'printf %s {quote(text)} | sed "s|@ID@|$instance|g" >"$records/$instance/{file}"'
-        for file, text in files.items()
+        sh(t'printf %s {text} | sed "s|@ID@|$instance|g" >"$records/$instance/{file}"') for file, text in files.items()
     ]
-    made = [
-        f"if ! is_loaded {quote(service)}; then",
-        f'  mkdir -p "$records"/{quote(service)}; echo "$instance" >"$records"/{quote(service)}/made',
-        f'  (umask 022; printf %s {quote(unit)} >"$unit_dir"/{quote(service)})',
-        "fi",
-    ]
+    made = sh_lines(
+        t"if ! is_loaded {service}; then",
+        t'  mkdir -p "$records"/{service}; echo "$instance" >"$records"/{service}/made',
+        t'  (umask 022; printf %s {unit} >"$unit_dir"/{service})',
+        t"fi",
+    )
     return _build_service_action(
         f"run {name}",
-        f'[ -z "$(instance_named {quote(name)})" ] || exit {NAME_TAKEN}',
-        f"instance={quote(service)}+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')",
-        'mkdir -p "$records/$instance"',
+        t'[ -z "$(instance_named {name})" ] || exit {NAME_TAKEN}',
+        t"instance={service}+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')",
+        t'mkdir -p "$records/$instance"',
         *writes,
-        'date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$records/$instance/created"',
+        t'date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$records/$instance/created"',
         flush_path(RECORDS),
-        *([': >"$records/$instance/alone"', 'mkdir -p "$runtime_unit_dir"'] if isolated else made),
-        'assign_unit "$instance"',
-        'start_unit "${instance%%+*}"',
+        *([t': >"$records/$instance/alone"', t'mkdir -p "$runtime_unit_dir"'] if isolated else made),
+        t'assign_unit "$instance"',
+        t'start_unit "${{instance%%+*}}"',
         timeout=limits.RUN,
         undo=_("stop the service and remove its files"),
         shown=shown,

@@ -12,14 +12,22 @@ from fleetrecover import bounds, limits
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.snapshot import TRAILER, has_checksum_trailer
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Action, Probe, action_with_default_umask
 from fleetrecover.shell.codes import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.shell.environment import WHO
 from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.shell.kept import kept_directory
 from fleetrecover.shell.space import FREE_KIB, check_free_kib, kib_with_margin
-from fleetrecover.shell.syntax import define_shell_function, flush_path, flush_tree, join, load_node_script, quote
+from fleetrecover.shell.syntax import (
+    define_shell_function,
+    flush_path,
+    join,
+    load_node_script,
+    quote,
+    sh,
+    sh_lines,
+)
 from fleetrecover.util.parsing import clamp_timestamp, parse_bounded_int
 
 NOT_ON_HOST = 64
@@ -34,7 +42,7 @@ _RECORDS = "\nrecords=\n"
 _RECORD = r"(?:unreadable|(?P<mode>[0-9a-f]{1,8}) (?P<size>[0-9]{1,19}) (?P<mtime>-?[0-9]{1,19})) "
 """What precedes a file's path in a listing without heads."""
 
-SHA = (
+SHA = Script(
     "sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi"
     " | cut -d' ' -f1; }\n"
 )
@@ -99,7 +107,7 @@ def glance_at_snapshot_dir(directory: str) -> Probe[SnapshotDirectory]:
 
 def read_file_heads(paths: Sequence[str]) -> Probe[list[bytes | None]]:
     """Read the first 128 bytes of each file. None stands for a file that could not be read."""
-    script = f'for f in {join(paths)}; do od -An -v -tx1 -N 128 "$f" 2>/dev/null || echo unread; echo /; done\n'
+    script = sh(t'for f in {join(paths)}; do od -An -v -tx1 -N 128 "$f" 2>/dev/null || echo unread; echo /; done\n')
 
     def parse(result: Result) -> list[bytes | None]:
         parts = zip(paths, result.text.split("/")[:-1], strict=True)
@@ -187,10 +195,10 @@ class Digest:
 def hash_snapshot_file(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
     """Hash a file on the node. With `checksum`, the last 32 bytes are the checksum if the size implies one."""
     trailing = checksum and has_checksum_trailer(size)
-    body = f"head -c {size - TRAILER} {quote(path)} | sha" if trailing else f"sha < {quote(path)}"
-    trailer = f"tail -c {TRAILER} {quote(path)} | od -An -v -tx1 | tr -d ' \\n'" if trailing else "printf ''"
-    same = f'[ "$(stat -L -c %s {quote(path)})" = {size} ] || {{ echo "its size changed" >&2; exit 1; }}'
-    script = f"{SHA}{same}\n{body}\n{trailer}; echo\n"
+    body = t"head -c {size - TRAILER} {path} | sha" if trailing else t"sha < {path}"
+    trailer = t"tail -c {TRAILER} {path} | od -An -v -tx1 | tr -d ' \\n'" if trailing else t"printf ''"
+    same = t'[ "$(stat -L -c %s {path})" = {size} ] || {{ echo "its size changed" >&2; exit 1; }}'
+    script = sh(t"{SHA}{same}\n{body}\n{trailer}; echo\n")
 
     def parse(result: Result) -> Digest:
         lines = (result.text + "\n").splitlines()
@@ -203,14 +211,14 @@ def hash_snapshot_file(path: str, size: int, *, checksum: bool = True) -> Probe[
 
 def read_file_size(path: str) -> Probe[int]:
     """Read a file's size in bytes, or 0 if it does not exist."""
-    script = f"stat -L -c %s {quote(path)} 2>/dev/null || echo 0\n"
+    script = sh(t"stat -L -c %s {path} 2>/dev/null || echo 0\n")
     return Probe(Command("file-size", script, timeout=limits.PEEK), lambda r: parse_bounded_int(r.text.strip() or "0"))
 
 
 def stream_file(path: str, size: int) -> Command:
-    shown = f"cat {quote(path)}"
+    shown = sh(t"cat {path}")
     most = size + bounds.MIB  # a file that grows meanwhile is detected by its size
-    script = f"stat -L -c 'sending %s' {quote(path)} >&2 2>/dev/null\n{shown}\n"
+    script = sh(t"stat -L -c 'sending %s' {path} >&2 2>/dev/null\n{shown}\n")
     return Command("snapshot-fetch", script, timeout=limits.download_timeout(size), shown=shown, most=most)
 
 
@@ -221,26 +229,26 @@ _SAMPLE = 256 * 1024
 
 def stream_file_compressed(path: str, size: int) -> Command:
     """Stream a file through gzip, if the node has gzip and a sample from the file's middle shrinks by a quarter."""
-    script = (
-        f"f={quote(path)}\n"
-        'size=$(stat -L -c %s "$f") || exit 1\n'
-        f'sample() {{ tail -c +$((size / 2)) "$f" 2>/dev/null | head -c {_SAMPLE} | gzip -1 -c | wc -c; }}\n'
-        f'if [ "$size" -gt {2 * _SAMPLE} ] && command -v gzip >/dev/null && [ "$(sample)" -lt {_SAMPLE * 3 // 4} ]; then\n'
-        f'  printf {COMPRESSED}; gzip -1 -c < "$f"\n'
-        "else\n"
-        '  echo "sending $size" >&2; printf p; cat "$f"\n'
-        "fi\n"
+    script = sh(
+        t"f={path}\n"
+        t'size=$(stat -L -c %s "$f") || exit 1\n'
+        t'sample() {{ tail -c +$((size / 2)) "$f" 2>/dev/null | head -c {_SAMPLE} | gzip -1 -c | wc -c; }}\n'
+        t'if [ "$size" -gt {2 * _SAMPLE} ] && command -v gzip >/dev/null && [ "$(sample)" -lt {_SAMPLE * 3 // 4} ]; then\n'
+        t'  printf {COMPRESSED}; gzip -1 -c < "$f"\n'
+        t"else\n"
+        t'  echo "sending $size" >&2; printf p; cat "$f"\n'
+        t"fi\n"
     )
     return replace(stream_file(path, size), script=script)
 
 
 def read_last_write_time(member: str, wal: str = "") -> Probe[float | None]:
     """Read the latest modification time of etcd's WAL and database, in seconds since the epoch."""
-    segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
-    script = (
-        f"cd {quote(member)} 2>/dev/null || exit 0\n"
-        f"for f in {segments} snap/db; do"
-        ' [ -f "$f" ] && stat -c %Y "$f"; done | sort -n | tail -n 1\n'
+    segments = t"{wal}/*.wal" if wal else t"wal/*.wal"
+    script = sh(
+        t"cd {member} 2>/dev/null || exit 0\n"
+        t"for f in {segments} snap/db; do"
+        t' [ -f "$f" ] && stat -c %Y "$f"; done | sort -n | tail -n 1\n'
     )
     return Probe(
         Command("last-written", script, timeout=limits.PEEK), lambda r: float(r.text) if r.text.strip() else None
@@ -257,52 +265,49 @@ def save_snapshot_via_data_dir(ctl: Etcdctl, inside: str, on_host: str, work: st
     leaves what it does not know in its directory alone. `need` is the database's size: it is there twice for a moment.
     """
     return _build_save_action(
-        _format_save_command(ctl, inside, need), on_host, work, need=need, source=f"mv {quote(on_host)}"
+        _format_save_command(ctl, inside, need), on_host, work, need=need, source=sh(t"mv {on_host}")
     )
 
 
 def save_snapshot_via_cp(cli: str, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
     """Save a snapshot in a container whose data directory is not on the host, and copy it to `work` with `CLI cp`."""
-    copy = f"{quote(cli)} cp {quote(f'{ctl.container}:{inside}')}"
+    copy = sh(t"{cli} cp {quote(f'{ctl.container}:{inside}')}")
     return _build_save_action(_format_save_command(ctl, inside, need), "", work, need=need, source=copy)
 
 
-def _format_save_command(ctl: Etcdctl, inside: str, need: int) -> str:
+def _format_save_command(ctl: Etcdctl, inside: str, need: int) -> Script:
     limit = ("timeout", "-k", "5", str(_save_timeout_seconds(need)))
-    return (
-        ctl.format_command_line(
-            ["snapshot", "save", inside], timeout=_save_timeout_seconds(need), json=False, wrapper=limit
-        )
-        + " >/dev/null"
-    )
+    return ctl.format_command_line(
+        ["snapshot", "save", inside], timeout=_save_timeout_seconds(need), json=False, wrapper=limit
+    ) + sh(t" >/dev/null")
 
 
 def _save_timeout_seconds(need: int) -> int:
     return int(limits.disk_io_timeout(need))
 
 
-def _build_save_action(save: str, leftover: str, work: str, *, need: int, source: str) -> Action:
+def _build_save_action(save: Script, leftover: str, work: str, *, need: int, source: Script) -> Action:
     need_kib = 2 * need // 1024 + 4096
-    part = quote(work + ".part")
-    clean = f'left={quote(leftover)}; trap \'rm -f "$left" "$left.part"\' EXIT' if leftover else ":"
-    lines = [
-        "umask 077",
-        f"mkdir -p {quote(posixpath.dirname(work))}",
-        f"for d in {quote(posixpath.dirname(work))} {quote(posixpath.dirname(leftover)) if leftover else ''}; do",
+    part = work + ".part"
+    clean = t'left={leftover}; trap \'rm -f "$left" "$left.part"\' EXIT' if leftover else t":"
+    lines = sh_lines(
+        t"umask 077",
+        t"mkdir -p {posixpath.dirname(work)}",
+        t"for d in {posixpath.dirname(work)} {quote(posixpath.dirname(leftover)) if leftover else t''}; do",
         *check_free_kib(
-            '"$d"', str(need_kib), f'echo "{need_kib} KiB needed in $d, $free KiB free" >&2; exit {NO_SPACE}'
+            sh(t'"$d"'), need_kib, sh(t'echo "{need_kib} KiB needed in $d, $free KiB free" >&2; exit {NO_SPACE}')
         ),
-        "done",
+        t"done",
         clean,
         save,
-        f"{source} {part}",
-        f"chmod 600 {part}",
-        flush_tree(part),
-        f"mv {part} {quote(work)}",
-    ]
+        t"{source} {part}",
+        t"chmod 600 {part}",
+        flush_path(part),
+        t"mv {part} {work}",
+    )
     return action_with_default_umask(
         "snapshot-save",
-        lines,
+        *lines,
         timeout=2 * limits.disk_io_timeout(need, limits.CONTAINER),
         undo=_("the file is removed"),
     )
@@ -312,7 +317,7 @@ def remove_file(path: str) -> Action:
     """Remove a file that fleetrecover created."""
     return action_with_default_umask(
         "remove-file",
-        [f"rm -f -- {quote(path)} {quote(path + '.part')}"],
+        t"rm -f -- {path} {path + '.part'}",
         undo=_("only a file created by fleetrecover is removed"),
     )
 
@@ -323,45 +328,45 @@ def receive_snapshot(path: str, size: int, sha256: str, *, is_compressed: bool =
     An existing file with different content is not overwritten.
     """
     return _build_write_action(
-        path, size, sha256, content="gzip -dc" if is_compressed else "cat", skip="cat >/dev/null"
+        path, size, sha256, content=sh(t"gzip -dc" if is_compressed else t"cat"), skip=sh(t"cat >/dev/null")
     )
 
 
-def unpack_snapshot(path: str, size: int, sha256: str, unpack: str) -> Action:
+def unpack_snapshot(path: str, size: int, sha256: str, unpack: Script) -> Action:
     """Like `receive_snapshot`, for the output of the pipeline `unpack`. If that fails, the exit code is DIFFERS."""
     # The limit keeps a file that was replaced since it was checked from filling the disk.
-    limited = f"(trap '' XFSZ; ulimit -f {size // 512 + 1} && {unpack} || true)"
-    action = _build_write_action(path, size, sha256, content=limited, skip=":")
+    limited = sh(t"(trap '' XFSZ; ulimit -f {size // 512 + 1} && {unpack} || true)")
+    action = _build_write_action(path, size, sha256, content=limited, skip=sh(t":"))
     command = replace(action.command, name="snapshot-unpack", shown=f"{unpack} > {quote(path)}  # sha256 {sha256}")
     return replace(action, command=command).with_progress_path(path + ".part", size)
 
 
-def _build_write_action(path: str, size: int, sha256: str, *, content: str, skip: str) -> Action:
+def _build_write_action(path: str, size: int, sha256: str, *, content: Script, skip: Script) -> Action:
     """`content` prints the file, and `skip` runs in its place if the file exists."""
-    part = quote(path + ".part")
-    same = f'[ "$(sha < {quote(path)})" = {sha256} ]'
-    lines = [
+    part = path + ".part"
+    same = t'[ "$(sha < {path})" = {sha256} ]'
+    lines = sh_lines(
         SHA.strip(),
-        "umask 077",
-        f"mkdir -p {quote(posixpath.dirname(path))}",
-        f"if [ -e {quote(path)} ]; then {skip}; {same} && exit 0 || exit {EXISTS}; fi",
+        t"umask 077",
+        t"mkdir -p {posixpath.dirname(path)}",
+        t"if [ -e {path} ]; then {skip}; {same} && exit 0 || exit {EXISTS}; fi",
         *check_free_kib(
-            quote(posixpath.dirname(path)),
-            str(kib_with_margin(size)),
-            f'echo "{kib_with_margin(size)} KiB needed, $free KiB free" >&2; exit {NO_SPACE}',
+            posixpath.dirname(path),
+            kib_with_margin(size),
+            sh(t'echo "{kib_with_margin(size)} KiB needed, $free KiB free" >&2; exit {NO_SPACE}'),
         ),
-        f"part={part}; trap 'rm -f \"$part\"' EXIT",
-        f"{content} > {part}",
-        f'[ "$(stat -c %s {part})" = {size} ] || {{ echo "received $(stat -c %s {part}) of {size} bytes" >&2; exit {DIFFERS}; }}',
-        f"{{ {flush_tree(part)}; }} & flushing=$!",  # the disk works while the file is hashed
-        f'found=$(sha < {part}); wait "$flushing"',
-        f'[ "$found" = {sha256} ] || exit {DIFFERS}',
-        f"mv {part} {quote(path)}",
+        t"part={part}; trap 'rm -f \"$part\"' EXIT",
+        t"{content} > {part}",
+        t'[ "$(stat -c %s {part})" = {size} ] || {{ echo "received $(stat -c %s {part}) of {size} bytes" >&2; exit {DIFFERS}; }}',
+        t"{{ {flush_path(part)}; }} & flushing=$!",  # the disk works while the file is hashed
+        t'found=$(sha < {part}); wait "$flushing"',
+        t'[ "$found" = {sha256} ] || exit {DIFFERS}',
+        t"mv {part} {path}",
         flush_path(path),
-    ]
+    )
     return action_with_default_umask(
         "snapshot-receive",
-        lines,
+        *lines,
         timeout=limits.RUN + limits.download_timeout(size),
         shown=f"write {path}, {size} bytes, sha256 {sha256}",
         undo=f"rm {path}",
@@ -371,7 +376,7 @@ def _build_write_action(path: str, size: int, sha256: str, *, content: str, skip
 def prune_files(paths: Sequence[str]) -> Action:
     """Remove snapshots that the retention policy has selected."""
     return action_with_default_umask(
-        "prune", [f"rm -f -- {quote(path)}" for path in paths] or [":"], undo=_("cannot be undone")
+        "prune", *([sh(t"rm -f -- {path}") for path in paths] or [sh(t":")]), undo=_("cannot be undone")
     )
 
 

@@ -17,37 +17,33 @@ from fleetrecover.etcd.symptoms import (
     parse_wal_fsync_metrics,
 )
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.evidence import CertificateFiles
 from fleetrecover.shell.paths import LAST_CLEANED_RUN
 from fleetrecover.shell.pod_scripts import DIRECTORIES, ENGINE, SETTINGS
-from fleetrecover.shell.syntax import join, load_node_script, quote
+from fleetrecover.shell.syntax import join, load_node_script, sh
 
 LOG_LINES = 3000
 """Enough for several starts of about a hundred lines each, among the warnings of a slow member."""
 
 # The last 200 events and 30 warnings, in the order of the log. A start line is cut after its data directory.
 # Of any other last line, only the time is sent: it shows where the log ends.
-_FILTER = (
-    """awk -v events=@EVENTS@ -v warnings=@WARNINGS@ -v next_log=@NEXT_LOG@ '
+_FILTER = sh(t"awk -v events={EVENTS} -v warnings={WARNINGS} -v next_log={NEXT_LOG} ") + Script("""'
   function end_log(at) { if (!(at in line) && match(last, /^[^ ]* /)) line[at] = substr(last, 1, RLENGTH) "end of the log" }
   $0 == next_log { end_log(last_at); last = ""; line[NR] = $0; next }
   /^[@0-9]/ { last = $0; last_at = NR }
   $0 ~ events { line[NR] = $0; delete line[event[++e % 200]]; event[e % 200] = NR; next }
   $0 ~ warnings { line[NR] = $0; delete line[warning[++w % 30]]; warning[w % 30] = NR }
   END { end_log(last_at); for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 600) }'
-""".replace("@EVENTS@", quote(EVENTS))
-    .replace("@WARNINGS@", quote(WARNINGS))
-    .replace("@NEXT_LOG@", quote(NEXT_LOG))
-)
+""")
 
 
 # The start of process 1, which /proc gives in hundredths of a second after the kernel's.
 _BOOT_TIME = '$1 == "btime" { kernel = $2 } sub(/^1 .*[)] /, "") { printf "@%d %s\\n", kernel + $20 / 100, text }'
 
 # No list of fatal lines is complete, so this takes the last error of etcd, klog or logrus before systemd's remark.
-_LAST_EXIT = """awk '
+_LAST_EXIT = Script("""awk '
   /"level":"(error|fatal|panic)"| [CE] [|] |^[EF][0-9]+ [0-9]+:|level=(error|fatal)|^panic: / { error = substr($0, 1, 1000) }
   /: [Mm]ain process exited, code=/ {
     ended = ""
@@ -55,18 +51,18 @@ _LAST_EXIT = """awk '
     error = ""
   }
   END { print ended }'
-"""
+""")
 
 
-_SOCKETS = '  cat "${comm%/comm}/net/tcp" "${comm%/comm}/net/tcp6" 2>/dev/null || :\n'
+_SOCKETS = Script('  cat "${comm%/comm}/net/tcp" "${comm%/comm}/net/tcp6" 2>/dev/null || :\n')
 # State 0A is LISTEN, and 01 ESTABLISHED. A socket for both families shows an IPv4 address behind a prefix.
-_CALLERS = """'
+_CALLERS = Script("""'
   { peer = $3; sub(/:.*/, "", peer); sub(/^0000000000000000(FFFF0000|0000FFFF)/, "", peer) }
   $4 == "0A" && $2 ~ port { listens = 1 }
   $4 == "01" && $2 ~ port { calls[peer] = 1 }
   $4 == "01" && $3 ~ port { called[peer] = 1 }
   END { for (peer in calls) if (!(peer in called) && ++count <= 32) print peer; exit !listens }'
-"""
+""")
 
 
 @dataclass(frozen=True)
@@ -80,8 +76,7 @@ class PodStops:
 def read_log_and_file(log: Command, path: str, lines: int) -> Probe[str]:
     """Read a log, and then the last lines of a file, if it exists."""
     # A container writes that directory, so a link there must not lead us to a file of the host.
-    file = quote(path)
-    return _append_log_source(log, f"if [ -f {file} ] && [ ! -L {file} ]; then tail -n {lines} {file}; fi")
+    return _append_log_source(log, sh(t"if [ -f {path} ] && [ ! -L {path} ]; then tail -n {lines} {path}; fi"))
 
 
 def read_log_and_last_clean_time(log: Command) -> Probe[str]:
@@ -89,20 +84,20 @@ def read_log_and_last_clean_time(log: Command) -> Probe[str]:
 
     A reboot deletes the file with that time. The run had ended before the boot, so the boot takes its place.
     """
-    cleaned = f"stat -c '@%Y {RUN_ENDED}' {LAST_CLEANED_RUN}"
-    booted = f"awk -v text={quote(RUN_ENDED)} {quote(_BOOT_TIME)} /proc/stat /proc/1/stat"
-    return _append_log_source(log, f"{{ {cleaned} || {booted} || :; }} 2>/dev/null")
+    cleaned = t"stat -c {'@%Y ' + RUN_ENDED} {LAST_CLEANED_RUN}"
+    booted = t"awk -v text={RUN_ENDED} {_BOOT_TIME} /proc/stat /proc/1/stat"
+    return _append_log_source(log, sh(t"{{ {cleaned} || {booted} || :; }} 2>/dev/null"))
 
 
-def _append_log_source(log: Command, line: str) -> Probe[str]:
-    script = f"(\n{log.script}\n) || exit\nprintf '\\n%s\\n' {quote(NEXT_LOG)}\n{line}\n"
+def _append_log_source(log: Command, line: Script) -> Probe[str]:
+    script = sh(t"(\n{log.script}\n) || exit\nprintf '\\n%s\\n' {NEXT_LOG}\n{line}\n")
     return Probe(replace(log, script=script), lambda result: result.text)
 
 
 def read_notable_log_lines(log: Command) -> Probe[str]:
     """Read a log, and send only its events and last warnings. The node fails if the log cannot be read."""
-    script = (
-        f"text=$(\n{log.script}\n) || {{ printf '%s\\n' \"$text\" >&2; exit 1; }}\nprintf '%s\\n' \"$text\" | {_FILTER}"
+    script = sh(
+        t"text=$(\n{log.script}\n) || {{ printf '%s\\n' \"$text\" >&2; exit 1; }}\nprintf '%s\\n' \"$text\" | {_FILTER}"
     )
     return Probe(replace(log, name="recent-log", script=script, ok_codes=(0,)), lambda result: result.text)
 
@@ -111,7 +106,7 @@ def query_flush_times(url: str, files: CertificateFiles) -> Probe[FlushTimes | N
     """Read etcd's flush times from its metrics at `url`, as a client with these files; None if that fails."""
     tls = ("--cacert", files.ca, "--cert", files.cert, "--key", files.key) if files.cert else ()
     curl = join(("curl", "-q", "--silent", "--globoff", "--noproxy", "*", "--max-time", "5", *tls, f"{url}/metrics"))
-    script = f"command -v curl >/dev/null || exit 0\n{curl} | grep '^{FLUSH_METRIC}' || :\n"
+    script = sh(t"command -v curl >/dev/null || exit 0\n{curl} | grep '^{FLUSH_METRIC}' || :\n")
     return Probe(
         Command("flush-times", script, timeout=limits.PEEK), lambda result: parse_wal_fsync_metrics(result.text)
     )
@@ -128,9 +123,9 @@ def find_peer_port_callers(port: int, *, on_host_network: bool) -> Probe[tuple[s
         byte_order, *callers = result.text.split()
         return tuple(sorted({_decode_socket_address(each, is_swapped=byte_order == "6261") for each in callers}))
 
-    processes = "/proc/self/comm" if on_host_network else "$(grep -lsx etcd /proc/[0-9]*/comm)"
-    script = f"for comm in {processes}; do\n{_SOCKETS}done | awk -v port=:{port:04X} {_CALLERS}"
-    return Probe(Command("peer-callers", f"printf ab | od -An -tx2\n{script}", timeout=limits.PEEK), parse)
+    processes = t"/proc/self/comm" if on_host_network else t"$(grep -lsx etcd /proc/[0-9]*/comm)"
+    script = t"for comm in {processes}; do\n{_SOCKETS}done | awk -v port=:{port:04X} {_CALLERS}"
+    return Probe(Command("peer-callers", sh(t"printf ab | od -An -tx2\n{script}"), timeout=limits.PEEK), parse)
 
 
 def _decode_socket_address(digits: str, *, is_swapped: bool) -> str:
@@ -172,8 +167,8 @@ def read_last_unit_exit(unit: str) -> Probe[tuple[int, str]]:
         code, __, error = result.text.strip().partition(" ")
         return (int(code), extract_log_message(error)) if re.fullmatch("[1-9][0-9]{0,2}", code) else (0, "")
 
-    journal = f"journalctl --quiet --no-pager --output cat --since '{int(WINDOW)} seconds ago' --unit {quote(unit)}"
-    return Probe(Command("last-exit", f"{journal} | {_LAST_EXIT}", timeout=limits.PEEK), parse)
+    journal = t"journalctl --quiet --no-pager --output cat --since '{int(WINDOW)} seconds ago' --unit {unit}"
+    return Probe(Command("last-exit", sh(t"{journal} | {_LAST_EXIT}"), timeout=limits.PEEK), parse)
 
 
 def read_pod_stop_causes() -> Probe[PodStops]:
@@ -196,13 +191,13 @@ def read_pod_stop_causes() -> Probe[PodStops]:
 
 def find_files_not_owned_by(user: str, directories: Sequence[str], files: Sequence[str]) -> Probe[tuple[str, ...]]:
     """Find the directories in which `user` does not own everything that etcd writes, and the files that it does not own."""
-    others = f"! -user {quote(user)} ! -perm -g+w"
-    lines = [f'foreign() {{ [ -z "$(find -H "$@" {others} -print | head -n 1)" ] || printf \'%s\\n\' "$1"; }}']
-    lines += [f"foreign {quote(path)} -name .fleetrecover -prune -o -name lost+found -prune -o" for path in directories]
-    lines += [f"foreign {quote(path)}" for path in files]
+    others = t"! -user {user} ! -perm -g+w"
+    lines = [sh(t'foreign() {{ [ -z "$(find -H "$@" {others} -print | head -n 1)" ] || printf \'%s\\n\' "$1"; }}')]
+    lines += [sh(t"foreign {path} -name .fleetrecover -prune -o -name lost+found -prune -o") for path in directories]
+    lines += [sh(t"foreign {path}") for path in files]
     wanted = (*directories, *files)
 
     def parse(result: Result) -> tuple[str, ...]:
         return tuple(path for path in wanted if path in result.text.splitlines())
 
-    return Probe(Command("foreign-files", "\n".join([*lines, ""]), timeout=limits.PEEK), parse)
+    return Probe(Command("foreign-files", sh(*lines, t""), timeout=limits.PEEK), parse)

@@ -12,7 +12,7 @@ from fleetrecover.shell.codes import DIFFERS, NO_SPACE
 from fleetrecover.shell.ownership import copy_owner_and_mode
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.shell.space import check_free_kib, kib_with_margin
-from fleetrecover.shell.syntax import copy_preferring_reflink, quote
+from fleetrecover.shell.syntax import copy_preferring_reflink, quote, sh
 
 TRIAL_PREFIX = "trial-"
 
@@ -23,34 +23,28 @@ def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: s
 
     `wal` is its separate WAL directory, if any. The copy has the WAL inside `member`.
     """
-    partial = quote(paths.path_of("partial"))
-    copy, source = quote(posixpath.join(paths.path_of("partial"), "member")), quote(member)
+    partial = paths.path_of("partial")
+    copy, source = quote(posixpath.join(partial, "member")), quote(member)
     need_kib = kib_with_margin(need)
-    own = (
-        wal_dir.copy_wal_dir_into(wal, posixpath.join(paths.path_of("partial"), "member"))
-        if wal is not None
-        else ["true"]
-    )
-    inside = "\n".join(["(", *own, ")"])  # a subshell, so that a mismatch leads to a retry
-    script = "\n".join(
-        [
-            "set -eu",
-            "umask 077",
-            f"mkdir -p {quote(paths.root)}",
-            *check_free_kib(
-                quote(paths.root),
-                str(need_kib),
-                f'echo "{need_kib} KiB needed, $free KiB free" >&2; rmdir {quote(paths.root)}; exit {NO_SPACE}',
-            ),
-            "for attempt in 1 2 3; do",
-            f"  rm -rf -- {partial}; mkdir {partial}",
-            f"  {copy_preferring_reflink(source, copy)}",
-            f"  if diff -rq {source} {copy} >&2 && {inside}; then same=1; break; else same=0; sleep 1; fi",
-            "done",
-            f'[ "$same" = 1 ] || exit {DIFFERS}',
-            *copy_owner_and_mode(quote(data), partial),
-            "",
-        ]
+    own = wal_dir.copy_wal_dir_into(wal, posixpath.join(partial, "member")) if wal is not None else [sh(t"true")]
+    inside = sh(t"(", *own, t")")  # a subshell, so that a mismatch leads to a retry
+    script = sh(
+        t"set -eu",
+        t"umask 077",
+        t"mkdir -p {paths.root}",
+        *check_free_kib(
+            paths.root,
+            need_kib,
+            sh(t'echo "{need_kib} KiB needed, $free KiB free" >&2; rmdir {paths.root}; exit {NO_SPACE}'),
+        ),
+        t"for attempt in 1 2 3; do",
+        t"  rm -rf -- {partial}; mkdir {partial}",
+        t"  {copy_preferring_reflink(source, copy)}",
+        t"  if diff -rq {source} {copy} >&2 && {inside}; then same=1; break; else same=0; sleep 1; fi",
+        t"done",
+        t'[ "$same" = 1 ] || exit {DIFFERS}',
+        *copy_owner_and_mode(data, partial),
+        t"",
     )
     shown = f"cp -a {source} {copy}; diff -rq {source} {copy}"
     undo = f"rm -rf {quote(paths.root)}"
@@ -59,20 +53,18 @@ def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: s
 
 def remove_trials(cli: str, backup_root: str) -> Action:
     """Remove the containers and copies of this cluster's trials, including interrupted ones."""
-    label = quote(f"label={ROLE_LABEL}={Role.ISOLATED.value}")
-    sources = quote("{{range .Mounts}} {{.Source}}{{end}}")
+    label = f"label={ROLE_LABEL}={Role.ISOLATED.value}"
+    sources = "{{range .Mounts}} {{.Source}}{{end}}"
     # Another cluster's trial has the same labels, but its copy is beside that cluster's data.
-    own_copy = quote(f" {backup_root}/{TRIAL_PREFIX}")
-    script = "\n".join(
-        [
-            "set -eu",
-            f"for c in $({quote(cli)} ps -aq --no-trunc --filter {label}); do",
-            f'  case "$({quote(cli)} inspect -f {sources} "$c")" in',
-            f'    *{own_copy}*) {quote(cli)} rm -f "$c" >/dev/null ;;',
-            "  esac",
-            "done",
-            f"rm -rf -- {quote(backup_root)}/{TRIAL_PREFIX}*",
-            "",
-        ]
+    own_copy = f" {backup_root}/{TRIAL_PREFIX}"
+    script = sh(
+        t"set -eu",
+        t"for c in $({cli} ps -aq --no-trunc --filter {label}); do",
+        t'  case "$({cli} inspect -f {sources} "$c")" in',
+        t'    *{own_copy}*) {cli} rm -f "$c" >/dev/null ;;',
+        t"  esac",
+        t"done",
+        t"rm -rf -- {backup_root}/{TRIAL_PREFIX}*",
+        t"",
     )
     return Action(Command("trial-remove", script, timeout=limits.REMOVE), undo=_("only temporary copies are removed"))

@@ -10,14 +10,22 @@ import json
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
+from string.templatelib import Template
 
 from fleetrecover import limits
 from fleetrecover.facts import ROLE_LABEL, Role
 from fleetrecover.language import _, join_text
-from fleetrecover.model import Command
+from fleetrecover.model import Command, Script
 from fleetrecover.shell.base import Action
 from fleetrecover.shell.paths import RunPaths
-from fleetrecover.shell.syntax import define_shell_function, flush_path, flush_tree, load_node_script, quote
+from fleetrecover.shell.syntax import (
+    define_shell_function,
+    flush_path,
+    load_node_script,
+    quote,
+    sh,
+    sh_lines,
+)
 
 SETTINGS = "/etc/systemd/system"
 """The persistent directory for an administrator's units and drop-ins."""
@@ -47,7 +55,7 @@ REFUSALS: Mapping[int, str] = {
 }
 
 _DEPENDENTS_FILE = "fleetrecover-stopped"
-DEPENDENTS = define_shell_function("flush_dependents", flush_tree('"$1"')) + load_node_script(
+DEPENDENTS = define_shell_function("flush_dependents", flush_path(sh(t'"$1"'))) + load_node_script(
     "unit-dependents.sh", FR_UNIT_DIR=SETTINGS, FR_DEPENDENTS=_DEPENDENTS_FILE, FR_READY=int(limits.SOON)
 )
 """Shell functions for the units that systemd stops along with another."""
@@ -66,18 +74,18 @@ def blocking_drop_in_path(unit: str) -> str:
     return posixpath.join(SETTINGS, f"{unit}.d", DROP_IN)
 
 
-def _active_state_expression(unit: str) -> str:
+def _active_state_expression(unit: str) -> Script:
     """Return a shell expression for a unit's state. It avoids `--value`, which needs systemd 230."""
-    return f"$(systemctl show -p ActiveState -- {quote(unit)} | sed 's/^ActiveState=//')"
+    return sh(t"$(systemctl show -p ActiveState -- {unit} | sed 's/^ActiveState=//')")
 
 
-def _role_expression(cli: str, name: str) -> str:
+def _role_expression(cli: str, name: str) -> Script:
     """Return a quoted shell expression for the role in which a run has created the container."""
-    return f'"$({quote(cli)} inspect --type container -f {quote(_ROLE)} {quote(name)} 2>/dev/null)"'
+    return sh(t'"$({cli} inspect --type container -f {_ROLE} {name} 2>/dev/null)"')
 
 
-def _build_unit_action(name: str, lines: Sequence[str], *, timeout: float, undo: str, shown: str) -> Action:
-    script = "\n".join(["set -eu", "export LC_ALL=C", *lines, ""])
+def _build_unit_action(name: str, *lines: Script | Template, timeout: float, undo: str, shown: str) -> Action:
+    script = sh(t"set -eu", t"export LC_ALL=C", *lines, t"")
     return Action(Command(name, script, timeout=timeout, shown=shown), undo)
 
 
@@ -87,41 +95,39 @@ def block_unit_start(paths: RunPaths, unit: str) -> Action:
     The previous state is taken from an earlier run's drop-in, if there is one. Exit codes: NOT_HELD, STARTING.
     """
     target, mark = blocking_drop_in_path(unit), paths.path_of("fenced")
-    text = f"[Unit]\\nAssertPathExists=!{mark}\\nRequiresMountsFor={paths.root}\\n"
-    was = r"sed -n '1s/^# fleetrecover .* \([a-z]*\)$/\1/p'"
+    heading = "# fleetrecover %s: this unit is held while the run is under way; before, it was %s"
+    text = f"{heading}\\n[Unit]\\nAssertPathExists=!{mark}\\nRequiresMountsFor={paths.root}\\n"
+    was = rt"sed -n '1s/^# fleetrecover .* \([a-z]*\)$/\1/p'"
     return _build_unit_action(
         "hold-unit",
-        [
-            "umask 077",
-            f"was=$({was} {quote(target)} 2>/dev/null || true)",
-            "case $was in active|stopped) ;; *)",
-            f"  case {_active_state_expression(unit)} in active|activating|reloading|refreshing) was={ACTIVE} ;;"
-            f" *) was={STOPPED} ;; esac ;;",
-            "esac",
-            f"mkdir -p {quote(paths.root)}",
-            f"chmod 700 {quote(paths.backup_root)} {quote(paths.root)}",
-            f": > {quote(mark)}",
-            flush_path(paths.root),
-            f"old=$(sed -n 's/^AssertPathExists=!//p' {quote(target)} 2>/dev/null || true)",
-            "umask 022",
-            f"mkdir -p {quote(posixpath.dirname(target))}",
-            # Write and rename, so that systemd never reads a partial file. It ignores names that do not end in .conf.
-            f"printf '# fleetrecover %s: this unit is held while the run is under way; before, it was %s\\n{text}'"
-            f' {quote(paths.run)} "$was" > {quote(target + ".new")}',
-            f"mv -f {quote(target + '.new')} {quote(target)}",
-            flush_path(posixpath.dirname(target)),
-            "systemctl daemon-reload",
-            f"systemctl show -p DropInPaths -- {quote(unit)} | grep -qF {quote(target)} || exit {NOT_HELD}",
-            # Remove the marker of an earlier run that got no further.
-            f'case $old in {quote(mark)}) ;; /*/fenced) rm -f "$old"; rmdir "${{old%/*}}" 2>/dev/null || true ;; esac',
-            # A unit that is past ExecStartPre still creates a container. One that is waiting to restart does not.
-            "n=0",
-            f"while case $(systemctl show -p SubState -- {quote(unit)}) in"
-            " SubState=condition|SubState=start-pre|SubState=start|SubState=start-post) true ;; *) false ;; esac; do",
-            f'  n=$((n + 1)); [ "$n" -le 60 ] || exit {STARTING}',
-            "  sleep 1",
-            "done",
-        ],
+        t"umask 077",
+        t"was=$({was} {target} 2>/dev/null || true)",
+        t"case $was in active|stopped) ;; *)",
+        t"  case {_active_state_expression(unit)} in active|activating|reloading|refreshing) was={ACTIVE} ;;"
+        t" *) was={STOPPED} ;; esac ;;",
+        t"esac",
+        t"mkdir -p {paths.root}",
+        t"chmod 700 {paths.backup_root} {paths.root}",
+        t": > {mark}",
+        flush_path(paths.root),
+        t"old=$(sed -n 's/^AssertPathExists=!//p' {target} 2>/dev/null || true)",
+        t"umask 022",
+        t"mkdir -p {posixpath.dirname(target)}",
+        # Write and rename, so that systemd never reads a partial file. It ignores names that do not end in .conf.
+        t'printf {text} {paths.run} "$was" > {target + ".new"}',
+        t"mv -f {target + '.new'} {target}",
+        flush_path(posixpath.dirname(target)),
+        t"systemctl daemon-reload",
+        t"systemctl show -p DropInPaths -- {unit} | grep -qF {target} || exit {NOT_HELD}",
+        # Remove the marker of an earlier run that got no further.
+        t'case $old in {mark}) ;; /*/fenced) rm -f "$old"; rmdir "${{old%/*}}" 2>/dev/null || true ;; esac',
+        # A unit that is past ExecStartPre still creates a container. One that is waiting to restart does not.
+        t"n=0",
+        t"while case $(systemctl show -p SubState -- {unit}) in"
+        t" SubState=condition|SubState=start-pre|SubState=start|SubState=start-post) true ;; *) false ;; esac; do",
+        t'  n=$((n + 1)); [ "$n" -le 60 ] || exit {STARTING}',
+        t"  sleep 1",
+        t"done",
         timeout=limits.UNIT,
         undo=f"rm {target}; systemctl daemon-reload",
         shown=f"write {target}: AssertPathExists=!{mark}; systemctl daemon-reload",
@@ -143,44 +149,42 @@ def stop_unit(
     `name` is removed when it stops, which may take a moment. Exit codes: NOT_HELD, RUNS_ON, MADE_ANEW (another
     container has `name`).
     """
-    docker = quote(cli)
-    leaving = "|".join(quote(container) for container, aside, __ in containers if aside == name) or "none"
-    lines: list[str] = [
-        f"systemctl show -p DropInPaths -- {quote(unit)} | grep -qF {quote(blocking_drop_in_path(unit))} || exit {NOT_HELD}",
-        f"[ -e {quote(paths.path_of('fenced'))} ] || exit {NOT_HELD}",
+    leaving = sh(sh(*(quote(container) for container, aside, __ in containers if aside == name), sep="|") or t"none")
+    lines: list[Script] = sh_lines(
+        t"systemctl show -p DropInPaths -- {unit} | grep -qF {blocking_drop_in_path(unit)} || exit {NOT_HELD}",
+        t"[ -e {paths.path_of('fenced')} ] || exit {NOT_HELD}",
         DEPENDENTS,
-        f"record_dependents {quote(unit)}",  # before its container exits, which already stops the units that are bound to it
-    ]
+        t"record_dependents {unit}",  # before its container exits, which already stops the units that are bound to it
+    )
     for container, aside, paused in containers:
-        cid = quote(container)
-        lines += [
-            f"if said=$({docker} inspect --type container -f '{{{{.Name}}}}' {cid} 2>/dev/null); then",
-            f'  if [ "${{said#/}}" != {quote(aside)} ] && ! said=$({docker} rename {cid} {quote(aside)} 2>&1); then',
+        lines += sh_lines(
+            t"if said=$({cli} inspect --type container -f '{{{{.Name}}}}' {container} 2>/dev/null); then",
+            t'  if [ "${{said#/}}" != {aside} ] && ! said=$({cli} rename {container} {aside} 2>&1); then',
             # Docker 20.10 cannot rename a container that waits for its restart. The unit has seen that one exit already.
-            '    case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac',
-            f"    {docker} stop -t {grace} {cid} >/dev/null",
-            f"    {docker} rename {cid} {quote(aside)}",
-            "  fi",
-            *([f"  {docker} unpause {cid} >/dev/null 2>&1 || true"] if paused else []),
-            f"  {docker} stop -t {grace} {cid} >/dev/null",
-            "fi",
-        ]
-    lines += [
-        f"systemctl stop -- {quote(unit)}",
-        f"case {_active_state_expression(unit)} in inactive|failed) ;; *) exit {RUNS_ON} ;; esac",
-        "n=0",
-        f"while said=$({docker} inspect --type container -f '{{{{.Id}}}}' {quote(name)} 2>/dev/null); do",
+            t'    case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac',
+            t"    {cli} stop -t {grace} {container} >/dev/null",
+            t"    {cli} rename {container} {aside}",
+            t"  fi",
+            *([t"  {cli} unpause {container} >/dev/null 2>&1 || true"] if paused else []),
+            t"  {cli} stop -t {grace} {container} >/dev/null",
+            t"fi",
+        )
+    lines += sh_lines(
+        t"systemctl stop -- {unit}",
+        t"case {_active_state_expression(unit)} in inactive|failed) ;; *) exit {RUNS_ON} ;; esac",
+        t"n=0",
+        t"while said=$({cli} inspect --type container -f '{{{{.Id}}}}' {name} 2>/dev/null); do",
         # The unit may have run a joiner's temporary container since an interruption. A later step removes that one.
-        f"  [ {_role_expression(cli, name)} != {Role.JOINING.value} ] || break",
-        f"  case $said in {leaving}) ;; *) exit {MADE_ANEW} ;; esac",
-        f'  n=$((n + 1)); [ "$n" -le {limits.VANISHES} ] || exit {MADE_ANEW}',
-        "  sleep 1",
-        "done",
-    ]
+        t"  [ {_role_expression(cli, name)} != {Role.JOINING.value} ] || break",
+        t"  case $said in {leaving}) ;; *) exit {MADE_ANEW} ;; esac",
+        t'  n=$((n + 1)); [ "$n" -le {limits.VANISHES} ] || exit {MADE_ANEW}',
+        t"  sleep 1",
+        t"done",
+    )
     shown = [f"{cli} rename {cid} {aside}; {cli} stop -t {grace} {cid}" for cid, aside, __ in containers]
     return _build_unit_action(
         "stop-unit",
-        lines,
+        *lines,
         timeout=limits.CONTAINER + limits.UNIT_MORE * max(1, len(containers)),
         undo=_("systemctl start {unit} when the unit is released, if it was running", unit=unit),
         shown="; ".join([*shown, f"systemctl stop {unit}"]),
@@ -206,35 +210,33 @@ def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bo
     if the container does not exist, since it has nothing to start. The drop-in is removed last, because it records the
     unit's previous state. Exit code: DOES_NOT_START.
     """
-    docker, target = quote(cli), blocking_drop_in_path(unit)
-    there = f"{docker} inspect --type container {quote(name)} >/dev/null 2>&1"
-    gently = (
-        f"    if {there}; then {docker} stop -t 30 {quote(name)} >/dev/null;"
-        f" [ {_role_expression(cli, name)} != {Role.TWIN.value} ] || {docker} rm {quote(name)} >/dev/null; fi"
+    docker, target = cli, blocking_drop_in_path(unit)
+    there = sh(t"{docker} inspect --type container {name} >/dev/null 2>&1")
+    gently = sh(
+        t"    if {there}; then {docker} stop -t 30 {name} >/dev/null;"
+        t" [ {_role_expression(cli, name)} != {Role.TWIN.value} ] || {docker} rm {name} >/dev/null; fi"
     )
-    startable = "true" if remakes or not name else there
+    startable = sh(t"true" if remakes or not name else there)
     return _build_unit_action(
         "release-unit",
-        [
-            f"[ -e {quote(target)} ] || exit 0",
-            f"was=$(sed -n '1s/^# fleetrecover .* \\([a-z]*\\)$/\\1/p' {quote(target)})",
-            f"mark=$(sed -n 's/^AssertPathExists=!//p' {quote(target)})",
-            'case $mark in /*/fenced) rm -f "$mark" ;; esac',
-            f"rm -f {quote(paths.path_of('fenced'))}",
-            f'if [ "$was" = {ACTIVE} ] && {startable}; then',
-            f"  case {_active_state_expression(unit)} in active|activating|reloading|refreshing) ;; *)",
-            *([gently] if remakes else []),
-            f"    systemctl reset-failed -- {quote(unit)} 2>/dev/null || true",
-            f"    systemctl start -- {quote(unit)} || exit {DOES_NOT_START}",
-            f"    echo {STARTED} ;;",
-            "  esac",
-            "fi",
-            DEPENDENTS,
-            f"settle_dependents {quote(unit)}",
-            f"rm -f {quote(target)}",
-            f"rmdir {quote(posixpath.dirname(target))} {quote(paths.root)} 2>/dev/null || true",
-            "systemctl daemon-reload",
-        ],
+        t"[ -e {target} ] || exit 0",
+        t"was=$(sed -n '1s/^# fleetrecover .* \\([a-z]*\\)$/\\1/p' {target})",
+        t"mark=$(sed -n 's/^AssertPathExists=!//p' {target})",
+        t'case $mark in /*/fenced) rm -f "$mark" ;; esac',
+        t"rm -f {paths.path_of('fenced')}",
+        t'if [ "$was" = {ACTIVE} ] && {startable}; then',
+        t"  case {_active_state_expression(unit)} in active|activating|reloading|refreshing) ;; *)",
+        *([gently] if remakes else []),
+        t"    systemctl reset-failed -- {unit} 2>/dev/null || true",
+        t"    systemctl start -- {unit} || exit {DOES_NOT_START}",
+        t"    echo {STARTED} ;;",
+        t"  esac",
+        t"fi",
+        DEPENDENTS,
+        t"settle_dependents {unit}",
+        t"rm -f {target}",
+        t"rmdir {posixpath.dirname(target)} {paths.root} 2>/dev/null || true",
+        t"systemctl daemon-reload",
         timeout=limits.UNIT_RELEASE,
         undo=_("write {target} again, as before", target=target),
         shown=f"rm {paths.path_of('fenced')}; systemctl start {unit}, where it ran before; rm {target}; systemctl daemon-reload",
@@ -245,12 +247,10 @@ def settle_dependent_units() -> Action:
     """Start the units that systemd has stopped along with one that is active again, and delete their record."""
     return _build_unit_action(
         "settle-dependents",
-        [
-            DEPENDENTS,
-            f"for record in {SETTINGS}/*.d/{_DEPENDENTS_FILE}; do",
-            '  unit=${record%.d/*}; settle_dependents "${unit##*/}"',
-            "done",
-        ],
+        DEPENDENTS,
+        t"for record in {SETTINGS}/*.d/{_DEPENDENTS_FILE}; do",
+        t'  unit=${{record%.d/*}}; settle_dependents "${{unit##*/}}"',
+        t"done",
         timeout=limits.UNIT,
         undo="",
         shown="systemctl start UNIT, for each that was stopped along with etcd",

@@ -16,7 +16,7 @@ from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.pages import run_read_plan
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.lab.system import wait_until
-from fleetrecover.model import Result
+from fleetrecover.model import Result, Script
 from fleetrecover.shell.bump import KeyDigest, hash_unleased_keys, patch_database
 from fleetrecover.shell.etcdctl import KEYS_PER_PAGE, Etcdctl
 from fleetrecover.shell.paths import RunPaths
@@ -40,8 +40,8 @@ class Local:
         given = (f"{key}={value}" for key, value in environment if value)
         return ("env", *given, str(binaries.find(self.version, words[0])), *words[1:])
 
-    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
-        return "exec " + join(self.exec(name, environment, words))
+    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> Script:
+        return join(["exec", *self.exec(name, environment, words)])
 
 
 def keys_of(

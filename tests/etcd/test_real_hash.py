@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 import pytest
 
 from fleetrecover.etcd.etcdctl import OF_KEYS, HashKV
-from fleetrecover.model import Result
+from fleetrecover.model import Result, Script
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.shell.syntax import join
@@ -32,8 +32,8 @@ class OnThisMachine:
         given = (f"{key}={value}" for key, value in environment if value)
         return ("env", *given, str(binaries.find(VERSION, words[0])), *words[1:])
 
-    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
-        return "exec " + join(self.exec(name, environment, words))
+    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> Script:
+        return join(["exec", *self.exec(name, environment, words)])
 
 
 def ctl(node: Node) -> Etcdctl:

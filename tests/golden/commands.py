@@ -471,7 +471,7 @@ def _space() -> Iterator[Made]:
     yield "defragment", space.defragment(CTL)
     yield "require_room", space.require_space_to_defragment("/d", 5000)
     yield "free_kib", space.read_free_kib("/d")
-    yield "unless_free", space.check_free_kib("/d", "5000", "exit 69")
+    yield "unless_free", space.check_free_kib("/d", 5000, syntax.sh(t"exit 69"))
 
 
 def _trial() -> Iterator[Made]:

@@ -108,7 +108,7 @@ def lives(node: Node, paths: RunPaths, data: str) -> None:
     assert own.spec is not None and node.read(rt.etcdctl(own).query_status()).header.member_id
     assert node.state("nobody") is None and not node.quiet(data)
     _logs_across_a_restart(node)
-    node.act(Action.from_lines("root", [f"mkdir -p {paths.root}"]))
+    node.act(Action.from_lines("root", t"mkdir -p {paths.root}"))
     node.act(rt.record(paths, [own.id], data))
     aside = f"etcd.fleetrecover-{RUN}"
     node.act(rt.fence(own.id, "etcd", aside))
@@ -164,7 +164,7 @@ def _logs_across_a_restart(node: Node) -> None:
 def _made_for_a_while(node: Node, own: Definition, data: str) -> None:
     """A copy in quarantine: it runs, answers where it runs and nowhere else, is known as ours, and goes for its run alone."""
     rt, copy = node.rt, f"{data}.copy"
-    node.act(Action.from_lines("copy", [f"rm -rf {copy}", f"cp -a {data} {copy}"]))
+    node.act(Action.from_lines("copy", t"rm -rf {copy}", t"cp -a {data} {copy}"))
     made = rt.isolated(own, name="copy", data=copy, wal=None, run=RUN)
     node.act(rt.launch(made, "copy"), again=False)
     found = node.one("copy")

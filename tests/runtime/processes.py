@@ -13,7 +13,7 @@ from fleetrecover.docker.argv import build_docker_run_argv, parse_docker_run_arg
 from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import RUN_LABEL, Container, Definition
-from fleetrecover.model import Command
+from fleetrecover.model import Command, Script
 from fleetrecover.runtime import Defined, InstanceState, Listed
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
@@ -54,7 +54,7 @@ def _in(name: str) -> str:
 
 
 def _act(name: str, *lines: str) -> Action:
-    return Action.from_lines(name, [*_SHELL, *lines], timeout=60, undo="it is a stand-in")
+    return Action.from_lines(name, *_SHELL, *lines, timeout=60, undo="it is a stand-in")
 
 
 def _ask(name: str, *lines: str) -> Command:
@@ -134,15 +134,16 @@ class Processes(ContainerDefinitions):
         given = tuple(f"{key}={value}" for key, value in environment)
         return ("sh", "-c", find + 'exec nsenter -n -m -t "$(cat "$d/pid")" env "$@"', name, *given, *words)
 
-    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
+    def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> Script:
         return join(self.exec(name, environment, words))
 
     def etcdctl(self, instance: Container) -> Etcdctl:
         return Etcdctl(self, instance.id, instance.endpoint, instance.tls)
 
-    def in_use_guard(self, data: str, wal: str) -> list[str]:
+    def in_use_guard(self, data: str, wal: str) -> list[Script]:
         on_it = f'grep -qF -- {quote(f"--volume={data}:")} "$d/run"'
-        return [*_SHELL, f"for d in {ROOT}/*; do if {on_it} && up; then exit {STILL_RUNNING}; fi; done"]
+        lines = [*_SHELL, f"for d in {ROOT}/*; do if {on_it} && up; then exit {STILL_RUNNING}; fi; done"]
+        return [Script(line) for line in lines]
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         one = '{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}}}'

@@ -24,10 +24,10 @@ def test_a_probe_depends_on_the_previous_one_only_on_request() -> None:
 @pytest.mark.parametrize(
     "make",
     [
-        lambda: Action.from_lines("x", ["mv a b", "sync"]),
-        lambda: pods._build_pod_action("x", ["mv a b", "sync"]),
-        lambda: services._build_service_action("x", "mv a b", "sync"),
-        lambda: action_with_default_umask("x", ["mv a b", "sync"]),
+        lambda: Action.from_lines("x", t"mv a b", t"sync"),
+        lambda: pods._build_pod_action("x", t"mv a b", t"sync"),
+        lambda: services._build_service_action("x", t"mv a b", t"sync"),
+        lambda: action_with_default_umask("x", t"mv a b", t"sync"),
     ],
 )
 def test_a_displayed_action_omits_the_script_preamble(
@@ -63,6 +63,6 @@ def test_the_create_script_runs_unchanged_if_the_container_is_missing(
     tmp_path: Path, inspect: str, made: bytes
 ) -> None:
     action = containers.skip_if_container_exists(
-        "docker", "etcd", Action.from_lines("create", ["echo 'set -eu\nexec etcd'"])
+        "docker", "etcd", Action.from_lines("create", t"echo 'set -eu\nexec etcd'")
     )
     assert run(["sh"], action.command, program(tmp_path, "docker", inspect)).stdout == made

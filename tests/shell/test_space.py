@@ -13,6 +13,7 @@ from fleetrecover.shell.codes import NO_SPACE
 from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.shell.space import check_free_kib, kib_with_margin, read_free_kib
+from fleetrecover.shell.syntax import sh
 from fleetrecover.shell.trial import copy_for_trial
 from tests.shell.shells import program, run
 
@@ -41,13 +42,13 @@ def test_free_space_is_parsed_with_every_awk(tmp_path: Path, line: str, kib: int
 
 @pytest.mark.parametrize("line", ["", "stat: /d: Stale file handle", "? ?"])
 def test_the_space_check_fails_if_the_answer_is_unreadable(tmp_path: Path, line: str) -> None:
-    script = "\n".join(["set -eu", *check_free_kib("/d", "1", "exit 69"), "exit 0", ""])
+    script = "\n".join(["set -eu", *check_free_kib("/d", 1, sh(t"exit 69")), "exit 0", ""])
     assert run(SH, Command("x", script), statfs(tmp_path, line)).returncode == 69
 
 
 def test_the_space_check_passes_at_exactly_the_required_size(tmp_path: Path) -> None:
-    for need, code in (("600000", 0), ("600001", 69)):
-        script = "\n".join(["set -eu", *check_free_kib("/d", need, "exit 69"), "exit 0", ""])
+    for need, code in ((600000, 0), (600001, 69)):
+        script = "\n".join(["set -eu", *check_free_kib("/d", need, sh(t"exit 69")), "exit 0", ""])
         assert run(SH, Command("x", script), statfs(tmp_path, "150000 4096")).returncode == code
 
 

@@ -209,6 +209,12 @@ def test_a_unit_stuck_in_activating_is_refused(world: World) -> None:
     assert world.act(brief)[0] == units.STARTING
 
 
+def test_a_unit_is_held_if_the_path_of_its_data_has_an_apostrophe(world: World) -> None:
+    world.paths = RunPaths(str(world.root / "bob's etcd.fleetrecover"), "r1")
+    assert world.hold() == 0
+    assert f"AssertPathExists=!{world.mark}\n" in world.conf.read_text()
+
+
 def test_the_container_is_renamed_before_its_unit_is_stopped(world: World) -> None:
     """What the unit does to its container when it stops, `docker rm` perhaps, finds none of that name."""
     world.container("abc", "etcd1")

@@ -13,6 +13,7 @@ from fleetrecover.shell.base import Action
 from fleetrecover.shell.codes import DIFFERS, MISWRITTEN, NAME_TAKEN, NOT_BLANK, OCCUPIED, STILL_RUNNING
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.shell.restore import read_restore_progress
+from fleetrecover.shell.syntax import join
 from fleetrecover.steps import ROLLING, CloseEarlier
 from tests.shell.shells import EACH_SHELL, program, run
 
@@ -281,7 +282,7 @@ def test_etcdctl_falls_back_to_docker_exec_if_the_container_has_no_pid(shell: li
     tools = docker(tmp_path, "[ $1 != inspect ] || echo 0")
     for name in ("etcd", "f" * 64):
         script = containers.exec_via_nsenter(
-            "docker", name, [("A", "b")], ["etcdctl", "x"], f"docker exec {name} etcdctl x"
+            "docker", name, [("A", "b")], ["etcdctl", "x"], join(["docker", "exec", name, "etcdctl", "x"])
         )
         assert run(shell, Command("ask", script), tools).returncode == 0
         assert told(tmp_path)[-1] == f"exec {name} etcdctl x"
