@@ -300,8 +300,8 @@ def parse_moment_option(text: str | None, option: str) -> Moment | None:
 
 def register_plan_with_live_view(plan: Any) -> None:
     """Give the plan's stage order to the live view, and record whether the run can be undone."""
-    closing = getattr(plan, "closing", None)  # undo and clean plans have none
-    settings.waits.plan = tuple(part.name for part in (*plan.stages, *([closing] if closing else ())))
+    last = [getattr(plan, name, None) for name in ("later_repair", "closing")]  # undo and clean plans have neither
+    settings.waits.begin_plan(tuple(part.name for part in (*plan.stages, *filter(None, last))))
     settings.waits.undoable = getattr(plan, "undoable", True)
 
 

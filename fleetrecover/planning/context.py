@@ -9,7 +9,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.facts import NodeFacts, RunDir, Survey, WorkDir
+from fleetrecover.facts import RESEED, NodeFacts, RunDir, Survey, WorkDir
 from fleetrecover.language import _
 from fleetrecover.planning.plan import LeftOutReason, Method, RevisionChange
 from fleetrecover.planning.recovery.methods.estimates import Link
@@ -86,6 +86,10 @@ class PlanContext:
     def rebuilds_cluster(self) -> bool:
         """Whether the cluster is rebuilt from one member's data, by any method."""
         return self.remedy is Remedy.RESET
+
+    @property
+    def reseeds_cluster(self) -> bool:
+        return self.method is not None and self.method.name == RESEED
 
     @property
     def stays_available(self) -> bool:

@@ -83,11 +83,15 @@ class Plan:
     second_cluster: tuple[str, ...] = ()  # those left outside, if they could form a quorum
     # It runs as soon as etcd serves, and only where a component waits. That changes by itself, so it is none of the `steps`.
     control_plane: Stage | None = None
+    # It stands for the repair that follows `stages`, and has only a title. Its steps are planned once there is a quorum.
+    later_repair: Stage | None = None
+    # What `stages` do to the old members without a step of its own: a rebuild leaves them out of the new member list.
+    dropped_members: str = ""
 
     @property
     def shown_stages(self) -> tuple[Stage, ...]:
         """Every stage that the run may apply."""
-        return (*self.stages, *filter(None, [self.control_plane, self.closing]))
+        return (*self.stages, *filter(None, [self.control_plane, self.later_repair, self.closing]))
 
     @property
     def postponed_hosts(self) -> dict[str, str]:

@@ -42,12 +42,10 @@ NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""
 _NO_CHANGE = ("open", "prepare", "quorum")
 """The stages that only record, check or wait."""
-_LEAVES_OUT = _("a host that fails is left out, if that can lose no write")
-_STOPS = _("the run stops, because it never deviates from a saved plan")
 
 
 def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, verbose: bool = False) -> None:
-    """Print the plan in one line, and then its consequences. `verbose` adds what happens if a host fails."""
+    """Print the plan in one line, and then its consequences. `verbose` has more on the revision."""
     rows = build_consequence_rows(survey, diagnosis, plan, verbose=verbose)
     state, style = code_to_message(diagnosis.verdict.value), f"bold {COLOURS[diagnosis.verdict]}"
     _print_headline(out, survey, state, plan.run, _describe_plan_goal(plan), style)
@@ -55,11 +53,11 @@ def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan
         print_labelled(out, label, lines)
 
 
-def print_restore_summary(out: Console, survey: Survey, plan: RestorePlan, *, verbose: bool = False) -> None:
+def print_restore_summary(out: Console, survey: Survey, plan: RestorePlan) -> None:
     """Print a restore in one line, and then its consequences."""
     goal = _("resume the unfinished run") if plan.resumed else _("restore a snapshot")
     _print_headline(out, survey, _describe_healthy_hosts(survey), plan.run, goal)
-    for label, text in build_restore_summary(survey, plan, verbose=verbose):
+    for label, text in build_restore_summary(survey, plan):
         print_labelled(out, label, [text])
 
 
@@ -101,10 +99,14 @@ def _describe_healthy_hosts(survey: Survey) -> str:
 
 
 def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-    """Print the summary's lines on data loss and rollback."""
+    """Print the summary's lines on data loss, on the members that leave the cluster, and on rollback."""
     print_labelled(
         out, _("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects, runs_undelete=plan.runs_undelete)
     )
+    if plan.dropped_members:
+        print_labelled(out, _("Members"), [plan.dropped_members])
+    for label, text in _failure_rows(survey, plan):
+        print_labelled(out, label, [text])
     # `recover` gives any other plan a new ID, so `undo` would not find this one.
     if plan.exact or plan.resumed or not plan.undoable:
         print_labelled(out, _("Rollback"), [_describe_rollback(plan)])
@@ -113,8 +115,7 @@ def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) 
 def build_consequence_rows(
     survey: Survey, diagnosis: Diagnosis, plan: Plan, *, verbose: bool = True
 ) -> list[tuple[str, list[str]]]:
-    """Return the labelled lines of the summary. Only the `verbose` one says what happens if a host fails."""
-    shows_failure = verbose and _has_other_hosts(survey, plan)
+    """Return the labelled lines of the summary."""
     return [
         (_("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects, runs_undelete=plan.runs_undelete)),
         *(
@@ -128,8 +129,8 @@ def build_consequence_rows(
         ),
         (_("Downtime"), [describe_downtime(survey, plan)]),
         *_salvage_rows(survey, plan),
-        (_("Changes"), [join_text("; ", [_describe_plan_changes(plan), *_describe_etcd_installs(survey, plan)])]),
-        *([(_("On failure"), [_STOPS if plan.exact else _LEAVES_OUT])] if shows_failure else []),
+        (_("Changes"), _list_plan_changes(survey, plan)),
+        *((label, [text]) for label, text in _failure_rows(survey, plan)),
         *((_("Left out"), [format_text("{}: {}", hosts, why)]) for hosts, why in list_left_out_hosts(plan)),
         *((_("Note"), [note]) for note in plan.notes),
         (_("Rollback"), [_describe_rollback(plan)]),
@@ -139,7 +140,9 @@ def build_consequence_rows(
 def list_left_out_hosts(plan: Plan | RestorePlan) -> list[tuple[str, str]]:
     """Return the hosts that are left out, and why. Hosts with the same reason share a row."""
     hosts: dict[str, list[str]] = {}
-    for name, why in plan.left_out.items():
+    # A start leaves the dead to the repair that follows it.
+    dead = plan.dead if isinstance(plan, Plan) and plan.remedy is Remedy.START else ()
+    for name, why in {**dict.fromkeys(dead, _("declared dead")), **plan.left_out}.items():
         hosts.setdefault(strip_host_prefix(name, why), []).append(name)
     return [(", ".join(names), why) for why, names in hosts.items()]
 
@@ -177,6 +180,13 @@ def _salvage_rows(survey: Survey, plan: Plan) -> list[tuple[str, list[str]]]:
     return [(_("Salvage"), [plan.method.why])]
 
 
+def _list_plan_changes(survey: Survey, plan: Plan) -> list[str]:
+    """Return a line with the plan's own changes, and one with those of the repair that follows them."""
+    own = [_describe_plan_changes(plan), *_describe_etcd_installs(survey, plan), plan.dropped_members]
+    later = [plan.later_repair.title] if plan.later_repair is not None else []
+    return [join_text("; ", filter(None, own)), *later]
+
+
 def _describe_plan_changes(plan: Plan) -> str:
     if plan.method is None or plan.resumed:
         changing = [stage for stage in plan.stages if stage.name not in _NO_CHANGE]
@@ -197,9 +207,19 @@ def _describe_etcd_installs(survey: Survey, plan: Plan | RestorePlan) -> list[st
     )
 
 
-def _has_other_hosts(survey: Survey, plan: Plan | RestorePlan) -> bool:
-    """Return whether the plan changes a cluster in which one host could fail and another remain."""
-    return bool(plan.steps) and len(survey.nodes) - len(plan.left_out) > 1
+def _failure_rows(survey: Survey, plan: Plan | RestorePlan) -> list[tuple[str, str]]:
+    """Say what becomes of a member that fails during the run. Nothing is said if no other would remain."""
+    if not plan.steps or (len(survey.nodes) - len(plan.left_out) <= 1):
+        return []
+    if isinstance(plan, RestorePlan):
+        text = _("any member that fails is removed, if no write is lost")
+    elif not plan.exact:
+        text = _("any member that fails is replaced or removed, if no write is lost")
+    elif plan.remedy is Remedy.START or plan.later_repair is not None:  # a saved plan includes that repair
+        text = _("the run stops, but the repair replaces any member that cannot run with its data")
+    else:
+        text = _("the run stops, because it never deviates from a saved plan")
+    return [(_("On failure"), text)]
 
 
 def _describe_write_pauses(survey: Survey, steps: Sequence[Step]) -> list[str]:
@@ -260,7 +280,7 @@ def describe_downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> st
     )
 
 
-def build_restore_summary(survey: Survey, plan: RestorePlan, *, verbose: bool = True) -> tuple[tuple[str, str], ...]:
+def build_restore_summary(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ...]:
     """Return a restore's summary: what is restored, the data loss and the downtime."""
     chosen = plan.chosen
     known = [(node.status.revision, node.status.commit) for node in survey.nodes if node.status is not None]
@@ -289,7 +309,7 @@ def build_restore_summary(survey: Survey, plan: RestorePlan, *, verbose: bool = 
         *leased_key_warning_rows(plan.leased),
         (_("Downtime"), describe_downtime(survey, plan)),
         *((_("Changes"), text) for text in _describe_etcd_installs(survey, plan)),
-        *([(_("On failure"), _LEAVES_OUT)] if verbose and _has_other_hosts(survey, plan) else []),
+        *_failure_rows(survey, plan),
         *((_("Left out"), format_text("{}: {}", hosts, why)) for hosts, why in list_left_out_hosts(plan)),
         *((_("Note"), note) for note in plan.notes),
         (

@@ -450,7 +450,7 @@ class ConsoleEvents:
         if self.verbose:
             self._print_line(format_text("[bold]{}[/]", translate_and_escape(stage.title)))
         else:
-            self._stage = StageProgress(stage, self._waits.plan, self._finished)
+            self._stage = StageProgress(stage, self._waits.plan, self._waits.place, self._finished)
 
     def step_begins(self, step: Step) -> None:
         """Note that a step has started. Without `verbose` it is shown only if it takes long."""

@@ -18,7 +18,6 @@ from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
 from fleetrecover.language import _, format_text, pluralize, translate
-from fleetrecover.report.progress import find_stage_position
 from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits, estimate_seconds_left
 from fleetrecover.steps import Stage
 from fleetrecover.steps.labels import format_time_limit, step_display_name
@@ -91,8 +90,8 @@ def render_frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[i
 
 def _format_stage_progress(found: Picture, stage: Stage) -> str:
     """Return the stage's title and progress, with the number of the line that it will leave."""
-    place = find_stage_position(stage.name, found.plan)
-    where = _("{index} of {count}: ", index=place[0], count=place[1]) if place else ""
+    place = found.place
+    where = _("{index} of {count}: ", index=place.line, count=place.lines) if place else ""
     return _(
         "{location}{title}: {count} of {steps} done",
         location=where,

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
@@ -30,16 +31,35 @@ def _find_reporting_stage(name: str, plan: Sequence[str]) -> str:
     return later if later in plan[plan.index(name) :] else name
 
 
-def find_stage_position(name: str, plan: Sequence[str]) -> tuple[int, int] | None:
-    """Return the number of a stage's line and the number of lines, or None if it has no numbered line.
+@dataclass(frozen=True)
+class Place:
+    """The number of a stage's line, and the number of lines. An `is_part` stage was planned during the run."""
+
+    line: int
+    lines: int
+    is_part: bool = False
+
+
+def find_stage_position(name: str, plan: Sequence[str], earlier: Place | None = None) -> Place | None:
+    """Return the place of a stage that follows the one at `earlier`, or None if it has no numbered line.
 
     >>> find_stage_position("bump", ["fence", "bump", "seed", "quorum", "finish"])
-    (2, 3)
+    Place(line=2, lines=3, is_part=False)
     """
     lines = [each for each in plan if each != _CLOSING and _find_reporting_stage(each, plan) == each]
-    # The stages of the recovery with which an undo raises the revision have the number of the stage that stands for them.
-    line = _find_reporting_stage(name if name in plan else StageName.RAISE, plan)
-    return (lines.index(line) + 1, len(lines)) if line in lines else None
+    if name == _CLOSING or not lines:
+        return None
+    reached = earlier.line if earlier is not None else 1
+    own = _find_reporting_stage(name, plan)
+    # A later plan has stages with the same names, and the numbers never go back.
+    if name in plan and lines.index(own) + 1 >= reached:
+        return Place(lines.index(own) + 1, len(lines))
+    # It is a part of the line that stands for it, or else of the line that the run has reached.
+    if StageName.RAISE in lines:
+        reached = max(reached, lines.index(StageName.RAISE) + 1)
+    elif StageName.REPAIR in lines[reached : reached + 1]:
+        reached += 1
+    return Place(reached, len(lines), is_part=True)
 
 
 class StageProgress:
@@ -48,14 +68,15 @@ class StageProgress:
     `plan` has the names of all stages, in order. `earlier` is the progress of the stage that ran before.
     """
 
-    def __init__(self, stage: Stage, plan: Sequence[str], earlier: StageProgress | None = None) -> None:
+    def __init__(
+        self, stage: Stage, plan: Sequence[str], place: Place | None, earlier: StageProgress | None = None
+    ) -> None:
         self._stage = stage
         self._line = _find_reporting_stage(stage.name, plan)
-        self._place = find_stage_position(stage.name, plan)
-        # The stages that share the number of an undo's raise are counted within it.
+        self._place = place
         self._part: int = 0
-        if self._place is not None and stage.name not in plan:
-            self._part = max(1, earlier._part + int(earlier.has_line)) if earlier is not None else 1
+        if place is not None and place.is_part:
+            self._part = earlier._part + int(earlier.has_line) if earlier and earlier._place == place else 1
         self._pending = {id(step) for step in stage.steps}
         self._hosts = {step.node for step in stage.steps}
         self._failed: set[str] = set()
@@ -95,7 +116,7 @@ class StageProgress:
     def format_line(self) -> str:
         """Return the stage's line in the reader's language: its number and title, the hosts that succeeded, the time."""
         part = f".{self._part}" if self._part else ""
-        place = f"[{self._place[0]}{part}/{self._place[1]}] " if self._place else ""
+        place = f"[{self._place.line}{part}/{self._place.lines}] " if self._place else ""
         title = escape_control_chars(translate(self._title))
         done = f"{len(self._hosts - self._failed)}/{len(self._hosts)}"
         seconds = time.monotonic() - self._started

@@ -293,7 +293,7 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
         print_plan_losses(out, plan.lost_objects)
         print_leased_keys(out, plan.leased)
         out.print()
-    print_restore_summary(out, survey, plan, verbose=commands)
+    print_restore_summary(out, survey, plan)
 
 
 def restore_dry_run_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:

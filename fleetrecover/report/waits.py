@@ -17,8 +17,10 @@ from fleetrecover.errors import FleetRecoverError, HostKeyProblem, LoginFailed, 
 from fleetrecover.language import _, format_text
 from fleetrecover.model import ARRIVING, Command, Host, Result, Transport
 from fleetrecover.shell import activity
+lazy from fleetrecover.report.progress import find_stage_position
 
 if TYPE_CHECKING:
+    from fleetrecover.report.progress import Place
     from fleetrecover.steps import Stage
 
 QUIET = frozenset({"beat", "release-hold"})
@@ -78,13 +80,13 @@ def estimate_seconds_left(wait: Wait, now: float) -> float:
 class Picture:
     """A snapshot of the open waits, the outcome of each node's last command, and the position in the plan.
 
-    `plan` has the stage names. For the current stage, `ended` counts each node's finished steps and `failed` has the
+    For the current stage, `place` is its position in the plan, `ended` counts each node's finished steps and `failed` has the
     nodes that failed.
     """
 
     open: tuple[Wait, ...]
     last: dict[str, str]
-    plan: tuple[str, ...] = ()
+    place: Place | None = None
     stage: Stage | None = None
     ended: dict[str, int] = field(default_factory=dict)
     failed: frozenset[str] = frozenset()
@@ -113,6 +115,7 @@ class Waits:
         self.clock = clock
         self.view: View | None = None
         self.plan: tuple[str, ...] = ()
+        self.place: Place | None = None  # of the latest stage
         self.undoable = True  # whether an interruption may offer `undo`
         self.verbose = False
         self.question_open = False
@@ -191,12 +194,18 @@ class Waits:
 
     def forget_run(self) -> None:
         """Forget a run that has ended, so that an interruption of the next command does not offer to resume it."""
-        self.run, self.undone_run, self.ended_steps, self.plan = "", "", 0, ()
+        self.run, self.undone_run, self.ended_steps = "", "", 0
+        self.begin_plan(())
+
+    def begin_plan(self, stages: tuple[str, ...]) -> None:
+        """Number the following stages by these names."""
+        self.plan, self.place = stages, None
 
     def stage_begins(self, stage: Stage) -> None:
         """Start counting steps for a new stage."""
         with self._lock:
             self._stage, self._ended, self._failed = stage, {}, set()
+            self.place = find_stage_position(stage.name, self.plan, self.place)
 
     def record_bytes(self, done: int, whole: int = 0) -> None:
         """Record the bytes done and the total for this thread's latest remote command."""
@@ -211,7 +220,7 @@ class Waits:
     def copy_state(self) -> Picture:
         with self._lock:
             now = tuple(map(self._copy_for_display, self._open.values()))
-            return Picture(now, dict(self._last), self.plan, self._stage, dict(self._ended), frozenset(self._failed))
+            return Picture(now, dict(self._last), self.place, self._stage, dict(self._ended), frozenset(self._failed))
 
     @property
     def has_live_view(self) -> bool:

@@ -124,6 +124,7 @@ class StageName(StrEnum):
     SETTLE = "settle"
     RELEASE = "units"
     RAISE = "raise"  # stands for the recovery in the plan of an undo
+    REPAIR = "repair"  # stands for the repair that is planned once there is a quorum
     DEPENDENTS = "neighbours"
 
 

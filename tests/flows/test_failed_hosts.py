@@ -252,7 +252,7 @@ def test_a_saved_plan_never_deviates():
     world.host("n2").is_broken = True
     options = RecoverOptions(method="reset")
     survey, diagnosis, plan = survey_and_plan(env(world), options)
-    assert "left out" in dict(build_consequence_rows(survey, diagnosis, plan))["On failure"][0]
+    assert "removed" in dict(build_consequence_rows(survey, diagnosis, plan))["On failure"][0]
     assert "stops" in dict(build_consequence_rows(survey, diagnosis, replace(plan, exact=True)))["On failure"][0]
     with pytest.raises(StoppedPartWay, match="still to do: n2"):
         recover(env(world), options, agreed=SavedPlan(run=plan.run, fingerprint=fingerprint(survey, plan)))

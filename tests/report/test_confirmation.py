@@ -90,10 +90,10 @@ def test_a_healthy_member_that_is_stopped_is_named():
 
 
 @pytest.mark.parametrize("whole", [False, True])
-def test_only_the_verbose_summary_says_what_happens_if_a_host_fails(whole):
+def test_every_summary_says_what_happens_if_a_host_fails(whole):
     screen = Screen(80)
     print_summary(screen.out, *fleet(3), verbose=whole)
-    assert ("On failure:" in screen.text) is whole
+    assert "On failure: any member that fails is replaced or removed" in screen.text
 
 
 @pytest.mark.parametrize(

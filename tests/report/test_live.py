@@ -8,6 +8,7 @@ from rich.cells import cell_len
 
 from fleetrecover.report import live
 from fleetrecover.report.live import render_frame
+from fleetrecover.report.progress import Place
 from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import Fence, FenceTarget, Stage
@@ -42,14 +43,14 @@ def test_a_step_is_shown_below_its_numbered_stage() -> None:
     step = Wait("etcd1", "", 0.0, step="stop and fence etcd", limit=90.0)
     asking = asked("etcd3", 0.0)  # who is asked while steps go on is asked for their sake
     last = {"etcd3": "no response"}
-    found = Picture((step, asking), last, ("hold", "fence"), STAGE, {"etcd2": 1})
+    found = Picture((step, asking), last, Place(2, 2), STAGE, {"etcd2": 1})
     assert render_frame(HOSTS, found, 65.0, (80, 24)) == [
         "2 of 2: Fence every node: 1 of 2 steps done",
         "  etcd1  stop and fence etcd  1 min 5 s of at most 90 s",
         "  etcd2  done",
         "  etcd3  no response",
     ]
-    waiting = Picture((step,), {}, (), STAGE, {}, frozenset({"etcd3"}))
+    waiting = Picture((step,), {}, None, STAGE, {}, frozenset({"etcd3"}))
     assert render_frame(HOSTS, waiting, 5.0, (80, 24))[2:] == [
         "  etcd2  queued: stop and fence etcd",
         "  etcd3  failed: see above",
@@ -92,10 +93,10 @@ def test_nothing_is_ever_wider_or_higher_than_the_terminal_and_no_word_is_cut() 
             wait.step = dice.choice(("", "reset the copy in quarantine"))
             waits += [wait] if dice.random() < 0.7 else []
         size = (dice.randint(10, 170), dice.randint(3, 50))
-        lines = render_frame(names, Picture(tuple(waits), {}, (), STAGE), 0.0, size)
+        lines = render_frame(names, Picture(tuple(waits), {}, None, STAGE), 0.0, size)
         assert len(lines) <= max(size[1] - 2, 0)
         assert all(cell_len(line) < size[0] for line in lines)
-        full = render_frame(names, Picture(tuple(waits), {}, (), STAGE), 0.0, (400, 400))
+        full = render_frame(names, Picture(tuple(waits), {}, None, STAGE), 0.0, (400, 400))
         known = {word for line in full for word in line.split()} | OURS
         cut = {word for line in lines for word in line.split()} - known
         assert not {word for word in cut if not re.fullmatch(r"[\d,.]+", word)}, (size, lines)

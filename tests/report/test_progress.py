@@ -12,11 +12,11 @@ from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
-from fleetrecover.report.progress import StageProgress, find_stage_position
+from fleetrecover.report.progress import Place, StageProgress
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import Waits
 from fleetrecover.shell.paths import RunPaths
-from fleetrecover.steps import AwaitQuorum, RemoveMember, StageName, build_stage
+from fleetrecover.steps import AwaitQuorum, RemoveMember, build_stage
 from tests.fakes.nodes import FakeFleet
 
 HOSTS = ("n1", "n2", "n3")
@@ -87,27 +87,35 @@ def test_a_stage_that_fails_always_has_its_own_line():
     assert stage_lines("finish")[1:] == [failure, "Title of finish 2/3"]
 
 
-def test_the_stages_of_an_undos_recovery_have_the_number_of_the_raise():
-    undo = ("stop", "data", StageName.RAISE, "neighbours")
-    assert [find_stage_position(name, undo) for name in ("data", "fence", "seed")] == [(2, 4), (3, 4), (3, 4)]
-    assert find_stage_position("fence", ("stop", "data")) is None
-
-
 def test_the_line_of_a_removal_leaves_its_reason_to_the_plan():
     why = "its database is damaged: /var/lib/etcd/member/snap/db at offset 0: not a meta page of bbolt"
     removal = RemoveMember(
         "n1", RunPaths("/backup", "r1"), "/data", leader="n1", member_id=3, member_name="n3", why=why
     )
-    progress = StageProgress(build_stage("remove-n3", f"Remove n3: {why}", [[removal]]), ("remove-n3",))
+    progress = StageProgress(build_stage("remove-n3", f"Remove n3: {why}", [[removal]]), ("remove-n3",), Place(1, 1))
     assert re.match(r"\[1/1\] Remove n3 +1/1", progress.format_line())
 
 
-def test_the_lines_of_an_undos_recovery_are_counted_within_the_raise():
-    undo, progress, lines = ("stop", StageName.RAISE, "neighbours"), None, []
-    for name in ("stop", "fence", "bump", "seed", "quorum", "neighbours"):
-        progress = StageProgress(build_stage(name, "Title", [[step("n1")]]), undo, progress)
+@pytest.mark.parametrize(
+    ("plan", "run", "numbers"),
+    [
+        ("stop raise neighbours", "stop fence bump seed quorum neighbours", "1/3 2.1/3 2.2/3 2.3/3 3/3"),
+        ("start quorum repair finish", "start quorum open remove-n2 finish", "1/3 2/3 3.1/3 3.2/3"),
+        ("hold quorum repair", "hold quorum hold remove-n2 units", "1/3 2/3 3.1/3 3.2/3 3.3/3"),
+        ("fence start quorum repair", "fence stop-n3 start quorum join-n2", "1/4 1.1/4 2/4 3/4 4.1/4"),
+        ("start quorum", "start quorum remove-n2 start", "1/2 2/2 2.1/2 2.2/2"),
+    ],
+    ids=["an undo's raise", "a repair", "a repeated name", "a failure before the repair", "an unforeseen repair"],
+)
+def test_a_stage_that_is_planned_during_the_run_is_numbered_as_a_part(plan, run, numbers):
+    waits, progress, lines = Waits(print), None, []
+    waits.begin_plan(tuple(plan.split()))
+    for name in run.split():
+        stage = build_stage(name, "Title", [[step("n1")]])
+        waits.stage_begins(stage)
+        progress = StageProgress(stage, waits.plan, waits.place, progress)
         lines += [progress.format_line()] if progress.has_line else []
-    assert [line.split()[0] for line in lines] == ["[1/3]", "[2.1/3]", "[2.2/3]", "[2.3/3]", "[3/3]"]
+    assert [line.split()[0].strip("[]") for line in lines] == numbers.split()
     assert len({line.index(" 1/1") for line in lines}) == 1
 
 

@@ -49,12 +49,14 @@ from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.undo.clean import AcceptedLoss
 from fleetrecover.records.results import RecoveryReport
+from fleetrecover.report.confirmation import print_restore_summary, print_summary
 from fleetrecover.report.refusal import end_with_error
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survivor.choice import Choice
 from tests.worlds import restore_effects
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
+from tests.worlds.removals import Screen, only_named_removals
 from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
 
@@ -93,6 +95,7 @@ class Answer:
     hints: list[tuple[str, str | None, str]] = field(default_factory=list)  # (text, host, finding code)
     diagnoses: list[Diagnosis] = field(default_factory=list)
     plans: list[Plan] = field(default_factory=list)
+    screens: list[Screen] = field(default_factory=list)
     verification: Verification | None = None
     report: RecoveryReport | None = None
     verdict: str = ""
@@ -401,7 +404,8 @@ def type_in(world: World, command: Command) -> Answer:
     for answers in _RECORDERS:
         answers.append(answer)
     try:
-        _DOERS[command.verb](world, command, answer)
+        with only_named_removals(world, answer.screens):
+            _DOERS[command.verb](world, command, answer)
     except FleetRecoverError as error:
         answer.code, answer.message = error.code, error.message
         answer.refusal, answer.next_steps = error, end_with_error(error).advice
@@ -429,6 +433,7 @@ def build_environment(world: World, answer: Answer) -> Any:
         if isinstance(diagnosis, Diagnosis):
             answer.diagnoses.append(diagnosis)
             answer.plans.append(plan)
+            answer.screens.append(lambda out: print_summary(out, survey, diagnosis, plan))
 
     return fleetrecover.flows.recovery.observe.RecoverEnvironment(
         fleet=world.fleet,
@@ -497,7 +502,11 @@ def _undo(world: World, command: Command, answer: Answer) -> None:
 
 def _restore(world: World, command: Command, answer: Answer) -> None:
     flow, world.offers_undo = fleetrecover.flows.restore.flow, True
-    env = flow.RestoreEnvironment(world.fleet, world, QUIET, lambda *_: None, sleep=_no_sleep, clock=lambda: 0.0)
+
+    def confirm(survey: Survey, plan: Any) -> None:
+        answer.screens.append(lambda out: print_restore_summary(out, survey, plan))
+
+    env = flow.RestoreEnvironment(world.fleet, world, QUIET, confirm, sleep=_no_sleep, clock=lambda: 0.0)
     options = flow.RestoreOptions("nightly", command.dead, replace_living=True)
     answer.message = flow.restore_snapshot(env, options).outcome
 

@@ -55,6 +55,7 @@ class Hands(Driver):
             return
         self.world.hazard = None
         self.world.tell(f"in the middle of it: {hazard.kind} {hazard.host}")
+        self.world.failed_hosts |= {hazard.host, *hazard.others}
         if hazard.kind == "interrupt":
             raise KeyboardInterrupt
         if hazard.kind == "signal":

@@ -46,7 +46,7 @@ class World(Etcds):
         self.last_run = ""  # the run of the latest step
         self.offers_undo = False  # whether the screen would, after an interruption of the latest command
         self.log: list[str] = []
-        self.wrongs: list[tuple[str, str]] = []  # (what must never be, told) as it happens
+        self.failed_hosts: set[str] = set()  # those that have failed during the latest command
         self.next_id = 0x201
         self.written = 0
         self.forks = 0
@@ -60,7 +60,7 @@ class World(Etcds):
         twin = copy.copy(self)
         twin.hosts = [host.copy() for host in self.hosts]
         twin.acknowledged, twin.tainted = set(self.acknowledged), set(self.tainted)
-        twin.log, twin.wrongs = list(self.log), list(self.wrongs)
+        twin.log = list(self.log)
         twin.dice = random.Random()
         twin.dice.setstate(self.dice.getstate())
         twin.hazard = None

@@ -10,7 +10,7 @@ from fleetrecover.cluster.symptoms import CORRUPT, DEFAULT_QUOTA, NOSPACE, raise
 from fleetrecover.diagnosis.quorum_held import would_clear_nospace_alarm
 from fleetrecover.diagnosis.rules.distributions import require_etcd_binaries
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, NodeFacts, Survey
+from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.run_record import plan_open_run
@@ -31,7 +31,7 @@ def with_free_space_stage(ctx: PlanContext, stages: list[Stage | None], joins: S
     ):
         return stages
     ctx.notes.append(_("to clear the alarm NOSPACE, the history is compacted away; every key keeps its current value"))
-    if ctx.remedy is Remedy.START or (ctx.method is not None and ctx.method.name == RESEED and joins):
+    if ctx.remedy is Remedy.START or (ctx.reseeds_cluster and joins):
         return stages  # the repair that follows does it
     nodes = [node for node in ctx.reachable_nodes if node.name not in ctx.left_out and not ctx.is_dead(node)]
     _require_can_defragment(ctx.survey, nodes)

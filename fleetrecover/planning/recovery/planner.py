@@ -18,7 +18,7 @@ from fleetrecover.diagnosis.rules.distributions import require_etcd_binaries
 from fleetrecover.diagnosis.rules.hosts import survivor_obstacle_finding
 from fleetrecover.diagnosis.rules.instances import WRAPPED, wrapper_script_findings
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.facts import RESEED, Definition, NodeFacts, Survey, WorkDir
+from fleetrecover.facts import Definition, NodeFacts, Survey, WorkDir
 from fleetrecover.language import _, format_text
 from fleetrecover.planning.certificates import with_certificates_stage
 from fleetrecover.planning.context import PlanContext
@@ -38,6 +38,7 @@ from fleetrecover.planning.recovery.join import joiner_definition
 from fleetrecover.planning.recovery.methods.estimates import Link
 from fleetrecover.planning.recovery.methods.registry import REGISTRY
 from fleetrecover.planning.recovery.methods.selection import choose_method
+from fleetrecover.planning.recovery.outlook import describe_dropped_members, foresee_repair
 from fleetrecover.planning.recovery.repair import repair_stages
 from fleetrecover.planning.recovery.start import (
     plan_control_plane_start,
@@ -152,7 +153,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
         stages = with_certificates_stage(ctx, with_create_instance_steps(ctx, stages))
         stages = with_free_space_stage(ctx, _with_systemd_unit_stages(ctx, stages), joins)
         # An API server needs its member, so it is left to the repair that follows a start or a reseed with joins.
-        if ctx.remedy is not Remedy.START and not (ctx.method is not None and ctx.method.name == RESEED and joins):
+        if ctx.remedy is not Remedy.START and not (ctx.reseeds_cluster and joins):
             stages = with_dependent_restart_stages(ctx, stages)
         note_incomplete_copies(ctx, stages)
         note_why_etcd_is_down(ctx, stages)
@@ -171,6 +172,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
         stages = [plan_cancel_idle_undos(ctx.survey, ctx.run), *stages]
     planned = with_api_servers_to_end(ctx.survey, stages)
     ctx.notes.extend(api_server_end_notes(planned))
+    steps = [step for stage in planned for step in stage.steps]
     return Plan(
         run=ctx.run,
         cluster=ctx.survey.fleet.cluster,
@@ -190,6 +192,8 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
         given_up=diagnosis.given_up,
         second_cluster=second_cluster,
         control_plane=control_plane,
+        later_repair=foresee_repair(ctx, diagnosis.startable, joins, steps),
+        dropped_members=describe_dropped_members(ctx, joins),
     )
 
 

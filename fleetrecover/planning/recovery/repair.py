@@ -120,14 +120,23 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     return [_open_run_stage(ctx, changed), *planned], joins
 
 
-def _remove_lost_members_steps(ctx: PlanContext, contact: NodeFacts) -> list[RemoveMember]:
-    """Remove the members that can never return. Each would count against the quorum, and block every addition."""
-    removals = [
-        remove_dead_member_step(ctx, member, contact) for member in ctx.members if member.is_named_in(ctx.options.dead)
+def list_lost_members(ctx: PlanContext) -> list[tuple[ClusterMember, str]]:
+    """Return the members that can never return, and why. Each would count against the quorum, and block every addition."""
+    dead = [member for member in ctx.members if member.is_named_in(ctx.options.dead)]
+    displaced = find_displaced_members(ctx.survey, ctx.members, ctx.options.dead)
+    return [
+        *((member, _describe_why_dead(ctx, member)) for member in dead),
+        *((member, _("another member runs at its peer URL")) for member in displaced),
     ]
-    for member in find_displaced_members(ctx.survey, ctx.members, ctx.options.dead):
-        removals.append(_remove_member_step(ctx, member, contact, _("another member runs at its peer URL")))
-    return removals
+
+
+def _remove_lost_members_steps(ctx: PlanContext, contact: NodeFacts) -> list[RemoveMember]:
+    return [
+        remove_dead_member_step(ctx, member, contact)
+        if member.is_named_in(ctx.options.dead)
+        else _remove_member_step(ctx, member, contact, why)
+        for member, why in list_lost_members(ctx)
+    ]
 
 
 def _plan_host_repairs(ctx: PlanContext, contact: NodeFacts, work: _Work) -> list[tuple[NodeFacts, bool]]:
@@ -207,9 +216,11 @@ def remove_dead_member_step(ctx: PlanContext, member: ClusterMember, contact: No
             _("{member} was declared dead, but its etcd is responding and healthy", member=member.label),
             hint=_("leave out --dead {dead_option}", dead_option=_dead_option_value(ctx, member)),
         )
-    return _remove_member_step(
-        ctx, member, contact, _("it has failed") if member.host in ctx.options.failed else _("declared dead")
-    )
+    return _remove_member_step(ctx, member, contact, _describe_why_dead(ctx, member))
+
+
+def _describe_why_dead(ctx: PlanContext, member: ClusterMember) -> str:
+    return _("it has failed") if member.host in ctx.options.failed else _("declared dead")
 
 
 def _dead_option_value(ctx: PlanContext, member: ClusterMember) -> str:
@@ -390,7 +401,7 @@ def _plan_host_repair(
     if member is not None and _is_learner_in_own_instance(ctx, node, member):
         work.starting.append(promotion_stage(ctx, node, member, contact))
         return False
-    reason = _("it is not a member") if member is None else _reason_against_restart(ctx, node, member, contact)
+    reason = _("it is not a member") if member is None else reason_against_restart(ctx, node, member, contact)
     if reason is not None:
         return _plan_replacement(ctx, node, member, contact, work, reason)
     if _is_interrupted_joiner(ctx, node):
@@ -401,7 +412,7 @@ def _plan_host_repair(
     return False
 
 
-def _reason_against_restart(ctx: PlanContext, node: NodeFacts, member: ClusterMember, contact: NodeFacts) -> str | None:
+def reason_against_restart(ctx: PlanContext, node: NodeFacts, member: ClusterMember, contact: NodeFacts) -> str | None:
     """Return the first reason why a member must be replaced, or None if it may start on its data.
 
     The data must be its own and complete. Otherwise it could vote without entries that it has acknowledged.

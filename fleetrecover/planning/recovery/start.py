@@ -71,20 +71,10 @@ def start_intact_members_stages(
             ctx.survey, node
         ) is None:
             ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, found.message)
-    rest = [node.name for node in others if node.name not in ctx.left_out]
     stopping, called = (
         [[*plan_open_run(ctx, node, None), *plan_fence(ctx, node)] for node in running],
         [n.name for n in running],
     )
-    if rest:
-        ctx.notes.append(
-            ngettext(
-                "once there is quorum, {hosts} is re-checked and repaired one member at a time",
-                "once there is quorum, {hosts} are re-checked and repaired one member at a time",
-                len(rest),
-                hosts=", ".join(rest),
-            )
-        )
     return [
         build_stage(
             "still",

@@ -79,7 +79,9 @@ def test_a_quorum_with_its_data_is_started_without_a_reset() -> None:
     assert plan is not None
     assert plan.remedy is Remedy.START
     assert not any(step.code == "CopyData" for step in plan.steps)
-    assert plan.notes[0] == "once there is quorum, n4, n5 are re-checked and repaired one member at a time"
+    assert plan.later_repair.title == (
+        "Once there is a quorum, replace member n4 (its data is gone); replace member n5 (its data is gone)"
+    )
 
 
 def test_a_wiped_member_that_runs_is_fenced_before_the_others_are_started() -> None:

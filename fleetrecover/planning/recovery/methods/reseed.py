@@ -518,7 +518,4 @@ def _select_later_joiners(ctx: PlanContext, hosts: Sequence[str]) -> list[str]:
             ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, why)
         else:
             later.append(node.name)
-    if later:
-        names = ", ".join(later)
-        ctx.notes.append(_("once there is quorum, {names} will rejoin with no data", names=names))
     return later

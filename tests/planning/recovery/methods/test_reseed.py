@@ -1,5 +1,6 @@
 """The conditions that refuse a reseed, each with its code, and the steps that each host gets otherwise."""
 
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
@@ -691,13 +692,12 @@ def test_the_methods_are_compared_by_duration_only_while_both_are_possible() -> 
     )
 
 
-@pytest.mark.parametrize(("hosts", "who"), [(3, []), (4, ["n4"]), (5, ["n4, n5"])])
+@pytest.mark.parametrize(("hosts", "who"), [(3, []), (4, ["n4"]), (5, ["n4", "n5"])])
 def test_hosts_that_were_no_members_are_announced(hosts: int, who: list[str]) -> None:
     survey = stopped_survey(hosts, hosts - 1)
     plan = plan_for_survey(replace(survey, nodes=(*stopped_survey(3, 2).nodes, *survey.nodes[3:])), RESEED_OPTIONS)
-    assert [note for note in plan.notes if "will rejoin" in note] == [
-        f"once there is quorum, {each} will rejoin with no data" for each in who
-    ]
+    title = plan.later_repair.title if plan.later_repair else ""
+    assert re.findall(r"add (\w+) as a new member", title) == who
 
 
 def test_reseeding_a_member_of_the_started_quorum_again_breaks_an_invariant() -> None:

@@ -331,7 +331,7 @@ def test_a_host_that_was_not_a_member_joins_once_there_is_quorum(wiped: int) -> 
     assert plan is not None
     assert {step.node for step in plan.steps if isinstance(step, SeedData)} == {"n1", "n2", "n3"}
     assert (plan.joins, plan.left_out) == (("n4",), {})
-    assert any("n4 will rejoin with no data" in note for note in plan.notes)
+    assert plan.later_repair.title == "Once there is a quorum, add n4 as a new member"
     assert interrupted_everywhere(fleet, wish) > 10
     assert {member.id for member in fleet.live} == {1, 2, 3, 101}
 
