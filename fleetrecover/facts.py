@@ -313,7 +313,8 @@ class Restored:
     """The source and result of a restore.
 
     `revision`, `index` (the last applied) and `voters` describe the snapshot. `raised` is the revision bump. `cluster`
-    and `members` are the ids of the new cluster.
+    and `members` are the ids of the new cluster. `old_hashes` has (member id, hash, compact revision) of the members that
+    served when the restore began, all at one revision. Older versions did not record it.
     """
 
     revision: int
@@ -322,6 +323,7 @@ class Restored:
     raised: int
     cluster: int
     members: tuple[int, ...]
+    old_hashes: tuple[tuple[int, int, int], ...] = ()
 
 
 @dataclass(frozen=True)
@@ -360,6 +362,7 @@ class RunManifest:
     removed: tuple[str, ...] = ()  # hosts whose etcd had logged its removal
     missed: tuple[tuple[str, Proof], ...] = ()  # a repair's earlier recoveries
     undoes: str = ""  # the run for whose undo this one raises the revision
+    was_available: bool = False  # a recovery began while a member served, as after a split brain
 
     def is_on_survivor(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""
@@ -443,6 +446,9 @@ class RunDir:
     began_stopping: bool = False  # it has reached the stage that stops etcd and its dependents
     elsewhere_free: int | None = None  # bytes, while the original is in the work directory
     elsewhere_original: int = 0  # the bytes of that original
+    reopened: bool = False  # it is finished, and `undoing` has overridden that
+    undo_holds: bool = False  # its undo leaves the members stopped, for a `recover` that raises the revision
+    held_index: int | None = None  # where the WAL ended that this undo put back, if that had writes
 
     @property
     def is_closed(self) -> bool:

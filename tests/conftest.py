@@ -13,7 +13,7 @@ from hypothesis import settings
 
 from fleetrecover.lab import gobuild
 from fleetrecover.language import set_language
-from fleetrecover.util import secrets
+from fleetrecover.util import secrets, signals
 
 pytest_plugins = ["tests.machine", "tests.slices"]
 
@@ -35,6 +35,13 @@ def _english() -> Iterator[None]:
     """Whatever language a test has spoken, the next one speaks English."""
     yield
     set_language("en")
+
+
+@pytest.fixture(autouse=True)
+def _no_ending_run() -> Iterator[None]:
+    """A run that one test has closed absorbs no signal of the next."""
+    yield
+    signals.heed_signals()
 
 
 @pytest.fixture(autouse=True)

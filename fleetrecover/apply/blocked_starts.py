@@ -14,7 +14,9 @@ from fleetrecover.facts import Survey
 from fleetrecover.language import _, translate
 from fleetrecover.util.signals import defer_signals
 
-_NOTICE = _("interrupted; finishing this stage, so that etcd's units can be unblocked (press Ctrl-C again to exit now)")
+_NOTICE = _(
+    "interrupted; finishing this stage, so that etcd's units can be unblocked (press Ctrl-C again to end its waits)"
+)
 
 
 @dataclass
@@ -32,12 +34,7 @@ class BlockedStarts:
             yield
             return
         with defer_signals(translate(_NOTICE)):
-            try:
-                yield
-            except KeyboardInterrupt:
-                # After a second Ctrl-C the lanes still run. A unit could start etcd on data that one of them is moving.
-                self.hosts.clear()
-                raise
+            yield
             self.hosts -= {step.node for step in stage.steps if isinstance(step, s.ReleaseUnit)}
 
 

@@ -63,7 +63,7 @@ from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.background import start_in_background
-from fleetrecover.util.signals import outlive_terminal
+from fleetrecover.util.signals import finish_despite_signals, is_hurried, outlive_terminal
 
 Handlers = Mapping[type[s.Step], Callable[["Driver", Any], str | None]]
 """The function that runs each class of step. It returns a short result for the progress line."""
@@ -99,6 +99,8 @@ class Driver:
     cache: ReadCache = field(default_factory=ReadCache)
     kubelets: KubeletRestarts = field(default_factory=KubeletRestarts)
     blocked_starts: BlockedStarts = field(default_factory=BlockedStarts)
+    is_inner_run: bool = False  # the command's own run stays open when this one is closed
+    _is_closing: bool = field(default=False, init=False)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
@@ -116,6 +118,9 @@ class Driver:
         """
         if _has_begun_stopping(self.survey, stage):
             outlive_terminal()
+        self._is_closing = any(isinstance(step, s.FinishRun | s.MarkUndone) for step in stage.steps)
+        if self._is_closing and not self.is_inner_run:
+            finish_despite_signals()
         self.events.stage_begins(stage)
         self.journal.write("stage", name=stage.name, title=stage.title)
         lanes = {
@@ -260,6 +265,8 @@ class Driver:
         lost = self.new_lost_host_wait()
 
         def retry_on(error: BaseException) -> bool:
+            if self._is_closing and is_hurried():
+                return False
             return isinstance(error, RemoteError) and policy.retry_on(error) and lost.should_wait_longer(error)
 
         return replace(policy, retry_on=retry_on)

@@ -13,6 +13,7 @@ from fleetrecover.remote import RECONNECT_POLICY, WaitTimeout, probe_hosts, wait
 from fleetrecover.runtime import InstanceState
 from fleetrecover.shell import activity, election
 from fleetrecover.shell.election import ElectionCandidate
+from fleetrecover.util.signals import raise_if_impatient
 
 
 def answers_linearizable_read(driver: Driver, node: str, *, timeout: int = limits.STATUS) -> bool:
@@ -49,6 +50,7 @@ def poll_with_progress[T](
 
     def report_wait(seen: str) -> None:
         nonlocal reported_at
+        raise_if_impatient()
         if seen and driver.clock() - reported_at >= limits.TELL_AGAIN:  # the wait itself is reported with its step
             reported_at = driver.clock()
             lost = format_text("; {}", seen)

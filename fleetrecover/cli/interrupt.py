@@ -9,7 +9,7 @@ from types import FrameType
 from fleetrecover.errors import Interrupted
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.report.waits import Wait, Waits
-from fleetrecover.util.streams import write_stderr_unbuffered
+from fleetrecover.util.signals import absorb_signal, heed_signals, outlive_terminal, write_from_handler
 
 READS = frozenset(
     {"survey", "diagnose", "plan", "verify", "check", "hosts", "runs", "report", "run-config", "inspect", "support"}
@@ -30,13 +30,15 @@ class Interruption:
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
         """Record the running steps, acknowledge the signal at once, and raise KeyboardInterrupt."""
+        if absorb_signal():
+            return
         if not self.pressed:
             self.pressed = True
+            outlive_terminal()  # Ctrl-C also ends the `tee` that reads the output
             self.steps = self.waits.list_running_steps()
             held = _("interrupted; unlocking the nodes (press Ctrl-C again to exit now)\n")
             cleared = self.waits.view.leave() if self.waits.view is not None else ""
-            # Use neither the console nor a lock, because a signal handler can interrupt any code.
-            write_stderr_unbuffered(f"{cleared}\n" + (held if self.waits.run else ""))
+            write_from_handler(f"{cleared}\n" + (held if self.waits.run else ""))
         raise KeyboardInterrupt
 
     def build_exit_error(self, command: str) -> Interrupted:
@@ -49,6 +51,7 @@ class Interruption:
 @contextmanager
 def handle_ctrl_c(waits: Waits) -> Iterator[Interruption]:
     """Handle Ctrl-C inside the context. If SIGINT is ignored or has another handler, leave it unchanged."""
+    heed_signals()
     interruption = Interruption(waits)
     try:
         before = signal.getsignal(signal.SIGINT)
@@ -89,7 +92,13 @@ def build_interrupted_error(
 
 
 def _resume_advice(command: str, run: str, *, undoable: bool) -> str:
-    if command in ("undo", "clean"):
+    if command == "undo":
+        return _(
+            "`fleetrecover undo {run}` resumes it; or, if it has stopped no member yet, `fleetrecover recover` cancels "
+            "it and starts the API servers again",
+            run=run,
+        )
+    if command == "clean":
         return _("`fleetrecover {command} {run}` resumes it", command=command, run=run)
     if command == "drill":  # the drill's lab has already been removed
         return _("`fleetrecover drill` starts again")

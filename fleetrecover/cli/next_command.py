@@ -35,6 +35,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.report.console import print_recovery_report
 from fleetrecover.report.ending import print_ending
+from fleetrecover.util.signals import heed_signals
 
 
 def recover_interactively(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryReport:
@@ -103,6 +104,7 @@ def _run_suggested_command(command: Rerun) -> int:
     assert settings.invoke is not None
     _announce_command(command)
     settings.waits.forget_run()
+    heed_signals()
     return settings.invoke(command.all_arguments)
 
 

@@ -48,7 +48,7 @@ def build_unnamed_primaries_refusal(
     """Return the refusal whose hint is the `typed` command line with the options that it lacks."""
     confirmation = ["--yes", missing_yes] if missing_yes else []
     command: Rerun | str
-    if is_fab and typed[typed.index("step") + 1] == "fence":
+    if is_fab and "step" in typed and typed[typed.index("step") + 1] == "fence":
         command = _format_fence_task(typed[typed.index("step") + 2 :], names, confirmation)
     else:
         end = typed.index("--") if "--" in typed else len(typed)

@@ -6,6 +6,7 @@ A bump skips a range of revisions, so the difference of two revisions on either 
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
+from fleetrecover.cluster.runs import list_runs
 from fleetrecover.facts import NodeFacts, Proof, Survey
 from fleetrecover.shell.schedule import BUMP_STEP
 from fleetrecover.util.run_names import parse_run_start_time
@@ -67,6 +68,23 @@ def _list_served_revisions(survey: Survey) -> Iterator[int]:
                 and (restored := run_dir.manifest.restored) is not None
             ):
                 yield restored.revision + restored.raised
+
+
+def find_run_awaiting_raise(survey: Survey) -> str | None:
+    """Return the run whose undo has left the old members stopped, if they have had no quorum since.
+
+    Clients have seen that run's revision. Only a leader adds entries, so a WAL that has changed shows a quorum.
+    """
+    for run in reversed(list_runs(survey)):
+        held = [(node, run_dir) for node, run_dir in run.dirs if run_dir.undone and run_dir.undo_holds]
+        if held:
+            has_grown = any(
+                node.log is not None and run_dir.held_index not in (None, node.log.last.index) for node, run_dir in held
+            )
+            return None if has_grown or survey.healthy_nodes else run.id
+        if any(run_dir.finished and not run_dir.stale for __, run_dir in run.dirs) and not run.is_undone_anywhere:
+            return None  # this later run has made the cluster serve
+    return None
 
 
 def bump_proofs_in_effect(nodes: Sequence[NodeFacts], cluster: int | None) -> set[Proof]:

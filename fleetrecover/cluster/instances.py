@@ -252,7 +252,17 @@ def original_restart_policy(node: NodeFacts, container: Container) -> str:
     before = records[:taken]
     while policy == "no" and before and before[-1].undone:
         policy = before.pop().policies[container.id]
-    return policy
+    return _policy_of_held_replacement(node, container) if policy == "no" and not before else policy
+
+
+def _policy_of_held_replacement(node: NodeFacts, container: Container) -> str:
+    """Return the policy of the container that this one had replaced when an undo held it; else "no"."""
+    for run_dir in node.run_dirs:
+        if run_dir.undo_holds and container.id not in run_dir.names:
+            for replaced, name in run_dir.names.items():
+                if name == container.original_name:
+                    return run_dir.policies.get(replaced, "no")
+    return "no"
 
 
 def replacement_restart_policy(node: NodeFacts, own: Container) -> str:

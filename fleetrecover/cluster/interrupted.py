@@ -7,7 +7,7 @@ from fleetrecover.cluster.declared_dead import resolve_dead_arguments
 from fleetrecover.cluster.members import ClusterMember, members_of_configuration, quorum, voting_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move, is_reset_copy_installed
-from fleetrecover.cluster.runs import ActiveRun, Run, find_open_run, list_runs
+from fleetrecover.cluster.runs import ActiveRun, Run, RunState, find_open_run, list_runs
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, NodeFacts, RunDir, RunManifest, Survey, mark_permanent_containers
 
@@ -247,7 +247,7 @@ def is_seeded_and_survivor_gone(survey: Survey, dead: frozenset[str], run: Activ
     return bool(seeded) and all(_is_seed_installed(node, run.run) for node in seeded)
 
 
-def resolve_open_undos(survey: Survey) -> Survey:
+def resolve_open_undos(survey: Survey, dead: Collection[str] = ()) -> Survey:
     """Return the survey in which an idle undo is only an `idle_undo`, and any other has opened its run again.
 
     The file `undoing` shows only that the operator has confirmed an undo. One that has stopped no member and moved no data
@@ -256,15 +256,18 @@ def resolve_open_undos(survey: Survey) -> Survey:
     marked = [run for run in list_runs(survey) if run.hosts_with_open_undo]
     if not marked:
         return survey
-    # A host that cannot be read may be the one on which the undo has begun.
-    idle = {run.id for run in marked if not list_unread_hosts(survey) and not has_undo_changed_hosts(survey, run)}
+    # A host that cannot be read may be the one on which the undo has begun. A dead one serves nobody, whatever it has.
+    unread = [name for name in list_unread_hosts(survey) if name not in dead]
+    idle = {run.id for run in marked if not unread and not has_undo_changed_hosts(survey, run)}
 
     def resolve(run_dir: RunDir) -> RunDir:
         if not run_dir.undoing:
             return run_dir
+        was_finished = run_dir.finished or run_dir.reopened
         if run_dir.run in idle:
-            return replace(run_dir, undoing=False, undo_raises=None, idle_undo=True)
-        return replace(run_dir, finished=False)
+            run_dir = replace(run_dir, undoing=False, undo_raises=None, undo_holds=False, idle_undo=True)
+            return replace(run_dir, finished=was_finished, reopened=False)
+        return replace(run_dir, finished=False, reopened=was_finished)
 
     nodes = []
     for node in survey.nodes:
@@ -287,10 +290,16 @@ def has_undo_changed_hosts(survey: Survey, run: Run) -> bool:
     """Return whether the hosts that were read show that the run's undo may have stopped a member or moved data."""
     if run.is_undone_anywhere or any(each.undoes == run.id for each in list_runs(survey)):
         return True
-    if any(run_dir.withdrawn or run_dir.parted for __, run_dir in run.dirs):
+    # A later run has cancelled the undo without these hosts, so what one shows on its return must not revive it.
+    later = (each for each in list_runs(survey) if each.id > run.id and each.state is RunState.FINISHED)
+    given_up = {name for each in later for manifest in each.manifests for name in manifest.dead}
+    dirs = [(node, run_dir) for node, run_dir in run.dirs if node.name not in given_up]
+    if not any(run_dir.undoing for __, run_dir in dirs):
+        return False
+    if any(run_dir.withdrawn or run_dir.parted for __, run_dir in dirs):
         return True
     # The undo writes its file on a host before it does anything else there.
-    with_data = [(node, run_dir) for node, run_dir in run.dirs if run_dir.undoing and node.has_member_data]
+    with_data = [(node, run_dir) for node, run_dir in dirs if run_dir.undoing and node.has_member_data]
     installed = [(node, run_dir) for node, run_dir in with_data if has_data_for_undo_to_move(node, run_dir)]
     if installed:
         # No data is moved before every member is stopped, so the run has left the other hosts as they are.

@@ -296,3 +296,13 @@ def live_members(survey: Survey, live: Sequence[NodeFacts]) -> tuple[ClusterMemb
     """Return the members in a healthy node's member list; empty if no list could be read."""
     listed = next((node.members for node in live if node.members is not None), None)
     return members_of_live_list(survey, listed or ())
+
+
+def group_differing_members(hashes: Iterable[Sequence[int]]) -> set[frozenset[int]]:
+    """Group member ids by content, from their (id, hash, compact revision); empty unless two are shown to differ."""
+    groups: dict[tuple[int, int], set[int]] = {}
+    for member, digest, compacted in hashes:
+        groups.setdefault((digest, compacted), set()).add(member)
+    # Hashes after different compactions cannot be compared.
+    compactions = {compacted for __, compacted in groups}
+    return set(map(frozenset, groups.values())) if len(groups) > len(compactions) else set()

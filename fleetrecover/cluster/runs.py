@@ -131,6 +131,11 @@ class Run:
         return any(unit.held_by == self.id for node, _ in self.dirs for unit in node.starters)
 
     @property
+    def is_operators(self) -> bool:
+        """Whether a command of the operator's has made it, unlike a trial or the recovery that is part of an undo."""
+        return bool(self.manifests) and not self.undoes
+
+    @property
     def is_trial(self) -> bool:
         """Whether the directory belongs to `diagnose --trial`."""
         return self.id.startswith("trial-")
@@ -252,8 +257,7 @@ def find_open_run(survey: Survey, *, with_idle_restores: bool = False) -> Active
 
 
 def find_run_id_on_nodes(survey: Survey, wanted: str) -> str:
-    """Return the id of the run that `wanted` names: an id, a prefix or suffix of one, or LAST for the latest not
-    undone.
+    """Return the id of the run that `wanted` names: an id, a prefix or suffix of one, or LAST for the newest.
 
     Raises InputError if there is no single match, and Undetermined if no node is reachable.
     """
@@ -263,13 +267,14 @@ def find_run_id_on_nodes(survey: Survey, wanted: str) -> str:
             _("no node can be reached: {problems}; nothing was changed", problems=problems),
             hint=_("`fleetrecover diagnose` shows details"),
         )
-    runs = [run for run in list_runs(survey) if wanted != LAST or _is_last_candidate(run)]
+    runs = [run for run in list_runs(survey) if wanted != LAST or run.is_operators]
     return match_run_id(wanted, {run.id for run in runs}, where=NODES)
 
 
-def _is_last_candidate(run: Run) -> bool:
-    """Return whether LAST can mean the run. One that is part of an undo is no run of the operator's."""
-    return bool(run.manifests) and not run.is_undone_anywhere and not run.undoes
+def find_previous_run(survey: Survey, run_id: str) -> str | None:
+    """Return the newest of the operator's runs before this one that is not undone."""
+    earlier = (run for run in list_runs(survey) if run.id < run_id and run.is_operators)
+    return max((run.id for run in earlier if not run.is_undone_anywhere), default=None)
 
 
 def closed_run_ids(survey: Survey) -> tuple[str, ...]:

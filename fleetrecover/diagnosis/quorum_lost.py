@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import combinations
 
+from fleetrecover.cluster.bumps import find_run_awaiting_raise
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.histories import group_nodes_by_history
 from fleetrecover.cluster.instances import own_container
@@ -37,7 +38,7 @@ from fleetrecover.diagnosis.finding import (
 )
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, build_blocked_diagnosis
 from fleetrecover.diagnosis.rules.certificates import certificate_validity_findings, expired_quorum_finding
-from fleetrecover.diagnosis.rules.contents import no_agreed_content_finding
+from fleetrecover.diagnosis.rules.contents import differing_before_raise_finding, no_agreed_content_finding
 from fleetrecover.diagnosis.rules.damage import explain_no_survivor_by_damage
 from fleetrecover.diagnosis.rules.elections import (
     describe_why_no_leader,
@@ -156,6 +157,7 @@ def diagnose_without_quorum(
         _block_if_leader_is_reported(outage)
         or _block_if_certificates_expired(outage)
         or _diagnose_open_run(outage)
+        or _block_if_raise_would_spread_content(outage)
         or _block_if_no_content_is_agreed(outage)
         or _choose_survivor_and_diagnose(outage)
     )
@@ -199,6 +201,14 @@ def _diagnose_open_run(outage: _Outage) -> Diagnosis | None:
     return diagnose_run_to_resume(
         outage.survey, outage.options, outage.members, outage.candidates, outage.findings, run
     )
+
+
+def _block_if_raise_would_spread_content(outage: _Outage) -> Diagnosis | None:
+    """A raise gives every member the data of one, so only the operator may choose among members that differ."""
+    differing = differing_before_raise_finding(outage.survey, outage.options)
+    if differing is None:
+        return None
+    return replace(outage.build_blocked_diagnosis(differing), verdict=Verdict.QUORUM_LOST)
 
 
 def _block_if_no_content_is_agreed(outage: _Outage) -> Diagnosis | None:
@@ -446,6 +456,8 @@ def _diagnose_with_survivor(
     if choice.outdated:
         # Clients have seen later revisions, and only a rebuild can raise the revision above those.
         why = choice.outdated
+    elif not options.keep_revision and (undone := find_run_awaiting_raise(survey)):
+        why = _("the undo of run {run} has put back data below the revision that clients have seen", run=undone)
     elif not must_rebuild and can_elect_leader(survey, known, ready):
         remedy = Remedy.START
         failures = {name: failed_start_finding(survey, survey.node(name)) for name in ready}
@@ -712,7 +724,8 @@ def block_if_start_is_obstructed(
     """Return a blocked diagnosis if a host's condition prevents a plain start, or else the start of the survivor."""
     enough = quorum(len(voting_members(known)))
     able = find_startable_hosts(survey, options, known, aside, files=False)
-    starts = options.survivor is None and not choice.outdated and len(able) >= enough
+    must_raise = choice.outdated or (not options.keep_revision and find_run_awaiting_raise(survey))
+    starts = options.survivor is None and not must_raise and len(able) >= enough
     if starts and len(find_startable_hosts(survey, options, known, aside)) >= enough:
         return None
     return block_if_etcd_cannot_run(survey, able if starts else (choice.survivor,), known, choice, found, run)

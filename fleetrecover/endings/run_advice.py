@@ -192,11 +192,13 @@ def failed_results_advice(results: Iterable[object]) -> str:
 
 def reconnect_advice(survey: Survey, nodes: Sequence[NodeFacts]) -> str:
     """Return the advice for hosts that a run needs, and that are not accessible."""
+    # The advice for one silent host shows how to try the others too.
+    silent = [node for node in nodes if not ssh_responds(node)]
     ways = []
     for node in nodes:
         if node.reachable:
             ways.append(runtime_down_advice(survey, node))
-        elif node.problem is not None and node.problem.hint:
+        elif node.problem is not None and node.problem.hint and node not in silent[1:]:
             ways.append(node.problem.hint)
     how = format_text(" ({})", join_text("; ", dict.fromkeys(ways))) if ways else ""
     hosts = ", ".join(node.name for node in nodes)

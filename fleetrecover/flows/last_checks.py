@@ -23,6 +23,7 @@ from fleetrecover.survey.kubernetes import (
     wait_for_servers_ready,
 )
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.signals import wait_unless_interrupted
 
 _SIGHTINGS = 3
 """How many polls must find a component waiting. After its first exit it is started within a second or two anyway."""
@@ -43,22 +44,25 @@ class Starter(Protocol):
 def await_and_check_kubernetes(
     env: Environment, last_survey: Survey, kubelets: KubeletRestarts, *, starter: Starter | None = None
 ) -> KubernetesHealth:
-    """Wait for the API servers that are starting, and judge all of them. Ctrl-C ends only the wait."""
+    """Wait for the API servers that are starting, and judge all of them. A signal can end the wait alone."""
     seen = {
         node.name: ApiServer(reason=_("the wait for it was interrupted"))
         for node in last_survey.healthy_nodes
         if node.api_server or k3s_or_rke2_server_of(last_survey, node) is not None
     }
-    try:
-        in_time = wait_for_servers_ready(last_survey, env.transport, env.sleep, env.clock)
+    in_time, plane = True, ControlPlane(seen)
+
+    def await_control_plane() -> None:
+        nonlocal in_time, plane
+        are_servers_ready = wait_for_servers_ready(last_survey, env.transport, env.sleep, env.clock)
         _await_api_servers(env, last_survey, starter, seen)
         delayed = [name for name in kubelets.spared if name in seen and API_SERVER in seen[name].delayed.by_kubelet]
         if delayed:
             _await_back_off(env, last_survey, delayed)
             _await_api_servers(env, last_survey, None, seen)
-        plane = query_control_plane(last_survey, env.transport)
-    except KeyboardInterrupt:  # the run has made its changes, and its result must still be recorded and shown
-        in_time, plane = True, ControlPlane(seen)
+        in_time, plane = are_servers_ready, query_control_plane(last_survey, env.transport)
+
+    wait_unless_interrupted(await_control_plane)
     health = check_api_servers(last_survey, plane, just_recovered=in_time)
     spared = {host: advice for host, advice in kubelets.spared.items() if host not in health.failed_kubelets}
     return replace(health, spared_kubelets=spared)

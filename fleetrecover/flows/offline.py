@@ -46,7 +46,7 @@ from fleetrecover.util.secrets import redact_secrets
 from fleetrecover.util.text import dump_safe_json
 
 KIND = "fleetrecover-survey"
-SCHEMA = 14
+SCHEMA = 15
 """Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_from_saved_survey`).
 Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 14 added facts that earlier readers
 reject.
@@ -73,7 +73,7 @@ def collect_survey_to_save(fleet: Fleet, transport: Transport) -> SavedSurvey:
     survey = survey_until_settled(fleet, transport)
     cache = ReadCache()
     survey = check_data_files_for_damage(survey, transport, merge_dead_hosts(RecoverOptions(), survey), cache)
-    survey = compare_contents_if_in_doubt(survey, transport, cache)
+    survey = compare_contents_if_in_doubt(survey, transport, cache, RecoverOptions())
     hashes = collect_member_hashes(survey, transport)
     try:
         found = list_latest_snapshots(fleet, transport, survey)

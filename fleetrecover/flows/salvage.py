@@ -27,7 +27,11 @@ from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.cluster.symptoms import has_failed_corruption_check
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.contents import apply_content_comparisons, find_members_to_compare
+from fleetrecover.diagnosis.rules.contents import (
+    apply_content_comparisons,
+    find_members_to_compare,
+    must_compare_before_raise,
+)
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, commits, integrity, snapshot
@@ -93,20 +97,25 @@ def check_files_and_compare_hashes(
     """Return the survey with its files checked, and with the members marked whose content differs."""
     survey = check_data_files_for_damage(survey, transport, options, cache)
     if not options.undoes:  # an undo gives each member its own data back, and replaces none
-        survey = compare_contents_if_in_doubt(survey, transport, cache)
+        survey = compare_contents_if_in_doubt(survey, transport, cache, options)
     if can_compare_contents(survey):
         survey = apply_hash_comparison(survey, collect_member_hashes(survey, transport), options.survivor)
     return _carry_outliers_into_repair(apply_content_comparisons(survey, options.survivor), cache)
 
 
-def compare_contents_if_in_doubt(survey: Survey, transport: Transport, cache: ReadCache) -> Survey:
-    """Add the comparisons of the members' contents, if one has failed etcd's initial corruption check."""
+def compare_contents_if_in_doubt(
+    survey: Survey, transport: Transport, cache: ReadCache, options: RecoverOptions
+) -> Survey:
+    """Add the comparisons of the members' contents, if one has failed etcd's initial corruption check.
+
+    Before the raise that follows an undo, they are added only if they show a difference.
+    """
     has_failed = any(map(has_failed_corruption_check, survey.nodes))
     cache.hints.are_contents_in_doubt |= has_failed  # the fence hides a member's log from the next survey
     is_due = has_failed if survey.healthy_nodes else cache.hints.are_contents_in_doubt
     run = find_open_run(survey)
     is_survivor_fixed = run is not None and run.has_moved_data and run.kind != Remedy.REPAIR
-    stopped = find_members_to_compare(survey) if is_due else []
+    stopped = find_members_to_compare(survey) if is_due or must_compare_before_raise(survey, options) else []
     if not stopped or (is_survivor_fixed and not survey.healthy_nodes):
         return survey
     key = (*map(_database_cache_key, stopped), *(status.member_id for status in survey.healthy_statuses))
@@ -115,6 +124,8 @@ def compare_contents_if_in_doubt(survey: Survey, transport: Transport, cache: Re
             cache.compared[key] = compare_contents(
                 survey, transport, stopped, lambda node: _download_own_database(files_of(node))
             )
+    if not is_due and all(each.is_equal for each in cache.compared[key]):
+        return survey
     return replace(survey, comparisons=cache.compared[key])
 
 

@@ -6,6 +6,7 @@ A Flow supplies the survey, the comparison of two surveys and the work. recover,
 - Nothing changes until the operator has confirmed, every node is locked, and a second survey matches what was
   confirmed. Without a prompt no time has passed, so a survey that was just taken is not repeated.
 - Everything after that is written to the run's journal, including an interruption, and the locks are released.
+- A run is either open, and the same command resumes it, or it prints its normal ending. No signal ends it in between.
 - A run that is interrupted after it has started etcd unblocks the units of the members that serve.
 - A run that stops is surveyed once more, and its error is worded from that survey by `endings.run_advice`.
 """
@@ -29,8 +30,9 @@ from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.apply.lease import NodeLease, build_lock_holder
+from fleetrecover.cluster.interrupted import list_unread_hosts
 from fleetrecover.cluster.obstacles import cannot_write_run_files
-from fleetrecover.cluster.runs import run_paths
+from fleetrecover.cluster.runs import run_by_id, run_paths
 from fleetrecover.endings.run_advice import FinalState, describe_stopped_run
 from fleetrecover.errors import (
     CheckFailed,
@@ -44,6 +46,7 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.units import unblock_serving_members_stage
 from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
@@ -51,10 +54,14 @@ from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.status import probe_which_members_commit
 from fleetrecover.util.run_names import parse_run_start_time
-from fleetrecover.util.signals import Terminated
+from fleetrecover.util.signals import Terminated, finish_despite_signals, heed_signals, is_ending
 
 CHANGED = _("the cluster changed while you reviewed the plan; nothing was changed")
 """The error message for a second survey that differs from the first."""
+_MAY_BE_CLOSED = _(
+    "do not repeat this command, which could start a new run and discard the writes since this one. Once the hosts "
+    "respond, `fleetrecover diagnose` shows what remains to do"
+)
 
 
 @dataclass(frozen=True)
@@ -94,6 +101,7 @@ class RunHandle:
     token: str
     kubelets: KubeletRestarts = field(default_factory=KubeletRestarts)
     blocked_starts: BlockedStarts = field(default_factory=BlockedStarts)
+    is_inner_run: bool = False  # as in `Driver`
 
     def build_driver(self, env: Environment, survey: Survey, handlers: Handlers, **options: Any) -> Driver:
         """Return a driver for the plan that was made from this survey. `options` are further fields of the driver."""
@@ -108,6 +116,7 @@ class RunHandle:
             handlers=handlers,
             kubelets=self.kubelets,
             blocked_starts=self.blocked_starts,
+            is_inner_run=self.is_inner_run,
             **options,
         )
 
@@ -123,6 +132,8 @@ class Flow[P, R](ABC):
     """The outcome that the journal records if the run ends with an error."""
     unasked = False
     """Whether there is no prompt. One survey is then enough, if the nodes are locked right after it."""
+    repeats_closed_run = False
+    """Whether the same command would do the work again once its run is closed, instead of finding nothing to do."""
 
     @abstractmethod
     def survey_and_plan(self, agreed: Observation[P] | None) -> Observation[P] | NothingToDo[R]:
@@ -165,6 +176,7 @@ def run_flow[P, R](flow: Flow[P, R], env: Environment) -> R:
 
     Raises Refused, Undetermined, Held or InputError before any change, and StoppedPartWay or CheckFailed after.
     """
+    heed_signals()
     surveyed_at = time.monotonic()
     agreed = flow.survey_and_plan(None)
     if isinstance(agreed, NothingToDo):
@@ -198,14 +210,21 @@ def run_flow[P, R](flow: Flow[P, R], env: Environment) -> R:
 
 def _add_cluster_state_to_error[P, R](error: FleetRecoverError, flow: Flow[P, R], env: Environment, run: str) -> None:
     """Give the error that has stopped a run the state of the cluster, and the advice that fits it."""
+    # A node can have closed the run although its answer was lost.
+    may_repeat = flow.repeats_closed_run and is_ending()
+    if may_repeat:
+        error.next_steps = as_advice(_MAY_BE_CLOSED)
     try:
         last = flow.survey_after_stop(env)
         last = replace(last, survey=probe_which_members_commit(last.survey, env.transport))
     except FleetRecoverError as problem:  # it must not hide the run's own error, or change the exit code
         env.events.note(_("the state of the cluster is unknown: {problem}", problem=problem.problem))
         return
-    error.message, error.next_steps = describe_stopped_run(error, last, run)
+    error.message, advice = describe_stopped_run(error, last, run)
     error.args = (error.message,)
+    is_seen_open = run_by_id(last.survey, run).active_run is not None and not list_unread_hosts(last.survey)
+    if is_seen_open or not may_repeat:
+        error.next_steps = advice
 
 
 def _is_survey_still_fresh[P, R](flow: Flow[P, R], surveyed_at: float) -> bool:
@@ -224,6 +243,7 @@ def _apply_and_record[P, R](flow: Flow[P, R], observation: Observation[P], env: 
                 result = flow.apply_plan(observation, handle)
         except KeyboardInterrupt, Terminated:
             if handle.blocked_starts.hosts:
+                finish_despite_signals()  # another signal must not leave a serving member unable to restart
                 _unblock_serving_members(env, handle, observation.run)
             raise
         journal.write("end", **flow.build_end_record(result))

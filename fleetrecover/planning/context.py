@@ -33,6 +33,7 @@ class PlanContext:
     work_dir: WorkDir | None = None  # --work-dir as found on the survivor's host
     link: Link = field(default_factory=Link)
     loss_window: LossWindow | None = None
+    was_available: bool = False  # a member serves, although `survey` may show it as fenced
 
     # Decided or collected during planning.
     survivor: str | None = None

@@ -4,7 +4,12 @@ A client resumes its watch at the last revision that it saw. If the recovered cl
 revision and sends neither events nor an error. So the revision is raised whenever acknowledged writes may be missing.
 """
 
-from fleetrecover.cluster.bumps import MAX_LUA_REVISION, calculate_revision_bump, highest_served_revision
+from fleetrecover.cluster.bumps import (
+    MAX_LUA_REVISION,
+    calculate_revision_bump,
+    find_run_awaiting_raise,
+    highest_served_revision,
+)
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import clients_to_restart
 from fleetrecover.facts import NodeFacts, RunDir
@@ -30,6 +35,7 @@ def decide_revision_change(ctx: PlanContext, choice: Choice | None) -> RevisionC
         return RevisionChange(RevisionAction.RAISE, made)
     # Once data has been moved, the logs in place no longer show what was proven when the run began.
     complete = recorded == 0 if recorded is not None else is_provably_complete(choice)
+    complete = complete and find_run_awaiting_raise(ctx.survey) is None
     requested = bool(ctx.options.bump) and recorded is None and not final
     if complete and not requested and not ctx.options.confirmed_bump:
         return RevisionChange(RevisionAction.NONE)

@@ -48,6 +48,7 @@ def build_recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManife
         loss_start=start,
         loss_end=end,
         undoes=ctx.options.undoes or run_by_id(ctx.survey, ctx.run).undoes,
+        was_available=ctx.was_available or any(each.was_available for each in run_by_id(ctx.survey, ctx.run).manifests),
         missed=_recoveries_missed_by_a_host(ctx.survey) if kind is Remedy.REPAIR else (),
     )
 

@@ -409,9 +409,10 @@ def mark_run_state(paths: RunPaths, state: str, proof: Mapping[str, object] | No
     return action.with_outline()
 
 
-def mark_undo_open(paths: RunPaths, *, raises: bool) -> Action:
-    """Record that an undo of the run is open on a node, and whether it has planned to raise the revision."""
-    lines = sh_lines(t"echo {'raise' if raises else 'keep'} > {paths.path_of('undoing')}", flush_path(paths.root))
+def mark_undo_open(paths: RunPaths, choice: str, index: int | None = None) -> Action:
+    """Record that an undo of the run is open on a node, and its `choice` for the revision: raise, keep or hold."""
+    record = choice if index is None else f"{choice} {index}"
+    lines = sh_lines(t"echo {record} > {paths.path_of('undoing')}", flush_path(paths.root))
     return Action.from_lines("mark-undoing", *lines).with_outline()
 
 

@@ -237,6 +237,7 @@ def _add_run_dir_value(run_dir: dict[str, Any], key: str, value: str) -> bool:
         *_PROOFS,
         "keepsize",
         "before",
+        "held",
         "elsewhere",
         "elsewheresize",
         "elsewherefree",
@@ -353,7 +354,9 @@ def _parse_run_dir(found: Mapping[str, Any]) -> RunDir:
         finished="finished" in parts and not {"undoing", "undone"} <= parts,
         undone="undone" in parts,
         undoing="undoing" in parts and "undone" not in parts,
-        undo_raises=False if "undo-keep" in parts else True if "undo-raise" in parts else None,
+        undo_raises=False if parts & {"undo-keep", "undo-hold"} else True if "undo-raise" in parts else None,
+        undo_holds="undo-hold" in parts,
+        held_index=int(_parse_number(found["held"])) if found.get("held") else None,
         proof=proofs.get("proof"),
         taken_back=proofs.get("takenback"),
         noted=proofs.get("noted"),
@@ -408,6 +411,7 @@ def parse_run_manifest(text: str) -> RunManifest:
             removed=tuple(str(name) for name in value.get("removed", [])),
             missed=tuple((str(run), _proof_from_json(proof)) for run, proof in value.get("missed", [])),
             undoes=str(value.get("undoes", "")),
+            was_available=value.get("was_available") is True,
             names_only=value.get("names_only") is True,
             method=RESEED if value.get("method") == RESEED else RESET,
             restored=_parse_restored_state(value.get("restored")),
@@ -430,6 +434,9 @@ def _parse_restored_state(value: Any) -> Restored | None:
         raised=int(value["raised"]),
         cluster=int(value["cluster"]),
         members=tuple(int(member_dir) for member_dir in value["members"]),
+        old_hashes=tuple(
+            (int(member), int(digest), int(floor)) for member, digest, floor in value.get("old_hashes", [])
+        ),
     )
 
 

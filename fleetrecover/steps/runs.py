@@ -162,14 +162,22 @@ class RemoveStaged(ActionStep):
 
 @dataclass(frozen=True)
 class BeginUndo(ActionStep):
-    """Record the undo on the node before anything is changed there. `raises`: its plan raises the revision."""
+    """Record the undo on the node before anything is changed there.
+
+    `raises`: its plan raises the revision. `holds` and `held_index` are as in `RunDir`.
+    """
 
     words: ClassVar[str] = _("record the start of the undo")
 
     raises: bool = False
+    _: KW_ONLY
+    holds: bool = False
+    held_index: int | None = None
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (actions.mark_undo_open(self.paths, raises=self.raises),)
+        if self.holds:
+            return (actions.mark_undo_open(self.paths, "hold", self.held_index),)
+        return (actions.mark_undo_open(self.paths, "raise" if self.raises else "keep"),)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(self.words, rt=rt)

@@ -5,6 +5,7 @@ A dropped login to the workstation, `systemctl stop` or a reboot then leaves no 
 killed outright, the next one removes it.
 
 Once a run has stopped or blocked anything, a dropped login no longer ends it, because nobody would start etcd again.
+Once a run is being closed, no signal ends the command: repeating it would start a new run, and could discard writes.
 """
 
 import atexit
@@ -16,7 +17,7 @@ import signal
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
 from pathlib import Path
 from types import FrameType
@@ -27,6 +28,10 @@ from fleetrecover.util.streams import write_stderr_unbuffered
 
 HEEDED = (signal.SIGTERM, signal.SIGHUP)
 _outlives_terminal = threading.Event()
+_is_ending = threading.Event()
+_is_waiting = threading.Event()
+_is_hurried = threading.Event()  # a signal has come since `finish_despite_signals`
+_is_impatient = threading.Event()  # a second Ctrl-C has come inside `defer_signals`
 
 
 class Terminated(BaseException):
@@ -51,33 +56,98 @@ def _handle_signal(number: int, _frame: FrameType | None) -> None:
     if number == signal.SIGHUP and _outlives_terminal.is_set():
         _redirect_to_null(sys.stdin)  # a later question then gets no answer, and does not wait for one
         return
+    if absorb_signal():
+        return
     for each in HEEDED:  # a second signal must not interrupt the cleanup; SIGKILL still works
         signal.signal(each, signal.SIG_IGN)
     raise Terminated(number)
 
 
+def finish_despite_signals() -> None:
+    """Let the command run to its ending. From now on, SIGINT and SIGTERM only shorten its waits."""
+    _is_ending.set()
+    outlive_terminal()  # Ctrl-C also ends the `tee` that reads the output
+
+
+def heed_signals() -> None:
+    """Let a signal end the process again, because another command begins."""
+    _is_ending.clear()
+    _is_hurried.clear()
+
+
+def is_ending() -> bool:
+    return _is_ending.is_set()
+
+
+def is_hurried() -> bool:
+    return _is_hurried.is_set()
+
+
+def absorb_signal() -> bool:
+    """Return whether a signal handler has nothing to do, because the command is ending. Raises to end an optional wait."""
+    if not is_ending():
+        return False
+    _is_hurried.set()
+    if _is_waiting.is_set():
+        _is_waiting.clear()
+        raise KeyboardInterrupt
+    return True
+
+
+def wait_unless_interrupted(wait: Callable[[], None]) -> bool:
+    """Run a wait that the command can end without, and return whether it was complete.
+
+    Ctrl-C ends only the wait. So does SIGTERM if the command is ending, also if it came before the wait.
+    """
+    try:
+        try:
+            _is_waiting.set()
+            if is_hurried():
+                return False
+            wait()
+        finally:
+            _is_waiting.clear()
+    except KeyboardInterrupt:
+        return False
+    return True
+
+
 @contextmanager
 def defer_signals(notice: str) -> Iterator[None]:
-    """Deliver SIGINT or SIGTERM only at the end of the block, and print `notice` at once. A second Ctrl-C does not wait."""
+    """Deliver SIGINT or SIGTERM only at the end of the block, and print `notice` at once. See `raise_if_impatient`."""
     received: list[int] = []
 
     def record(number: int, _frame: FrameType | None) -> None:
         if received and number == signal.SIGINT:
-            raise KeyboardInterrupt
+            _is_impatient.set()
+            return
         received.append(number)
-        with suppress(OSError):  # the terminal may be gone. A handler can interrupt any code, so it uses no console
-            write_stderr_unbuffered(f"\n{notice}\n")
+        write_from_handler(f"\n{notice}\n")
 
     # An ignored signal stays ignored, and one without a handler ends the process without any cleanup anyway.
-    numbers = (signal.SIGINT, signal.SIGTERM) if threading.current_thread() is threading.main_thread() else ()
+    can_defer = threading.current_thread() is threading.main_thread() and not is_ending()
+    numbers = (signal.SIGINT, signal.SIGTERM) if can_defer else ()
     before = {number: signal.signal(number, record) for number in numbers if callable(signal.getsignal(number))}
     try:
         yield
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
+        _is_impatient.clear()
         if received:
             signal.raise_signal(received[0])
+
+
+def raise_if_impatient() -> None:
+    """Raise KeyboardInterrupt after a second Ctrl-C inside `defer_signals`. Any thread may call it while it only waits."""
+    if _is_impatient.is_set():
+        raise KeyboardInterrupt
+
+
+def write_from_handler(text: str) -> None:
+    """Write to stderr without a console or a lock, because a signal handler can interrupt any code."""
+    with suppress(OSError):  # the terminal or the pipe's reader may be gone
+        write_stderr_unbuffered(text)
 
 
 def outlive_terminal() -> None:

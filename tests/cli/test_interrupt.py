@@ -158,7 +158,11 @@ def steps(*names: str) -> tuple[Wait, ...]:
         ("recover", "`fleetrecover recover` resumes it; or `fleetrecover undo r1` rolls it back"),
         ("step", "`fleetrecover recover` resumes it; or `fleetrecover undo r1` rolls it back"),
         ("restore", "run the same command again to resume; or `fleetrecover undo r1` rolls it back"),
-        ("undo", "`fleetrecover undo r1` resumes it"),
+        (
+            "undo",
+            "`fleetrecover undo r1` resumes it; or, if it has stopped no member yet, `fleetrecover recover` cancels it "
+            "and starts the API servers again",
+        ),
         ("drill", "`fleetrecover drill` starts again"),
         ("clean", "`fleetrecover clean r1` resumes it"),
     ],

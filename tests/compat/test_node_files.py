@@ -23,8 +23,15 @@ def load(path):
 
 
 def assert_written_again(value, file):
-    """A later release may add keys."""
-    assert json.loads(json.dumps(asdict(value))).items() >= load(file).items()
+    """A later release may add keys, also to a nested object."""
+    stored = load(file)
+    assert select_stored_keys(json.loads(json.dumps(asdict(value))), stored) == stored
+
+
+def select_stored_keys(written, stored):
+    if not isinstance(stored, dict):
+        return written
+    return {key: select_stored_keys(written[key], value) for key, value in stored.items()}
 
 
 def read(probe):

@@ -120,7 +120,7 @@ def test_an_interrupted_undo_is_finished_by_the_command_that_every_screen_offers
         assert type_offered(lab, tool, said, "undo").out.endswith("The cluster is available.\n")
     assert lab.client().verify(old, "etcd1").is_intact
     work.assert_healthy(tool)
-    assert tool.run("undo", "--last", "--yes", lab.name).code == 3, "no run is left to undo"
+    assert tool.run("undo", "--last", "--yes", lab.name, "--json").document["outcome"] == "nothing"
 
 
 @pytest.mark.parametrize(("words", "step"), [(("recover",), "AddMember"), (("step", "fence"), "Fence")])

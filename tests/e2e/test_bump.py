@@ -122,7 +122,7 @@ def test_a_sole_member_is_bumped_once_and_further_after_an_undo(fleet: Fleet) ->
     assert done["revision_after"] == own + by_clock(done["run"])
     lab.client().put("/after", "x", "etcd1")
     lab.power_on("etcd2", "etcd3")
-    undone = tool.run("undo", done["run"], "--yes", lab.name)
+    undone = tool.run("undo", done["run"], "--keep-revision", "--yes", lab.name)
     said = " ".join((undone.out + undone.err).split())
     assert "1 revision was written since the recovery" in said
     assert "the revision goes back down" in said

@@ -62,7 +62,10 @@ def test_a_restore_needs_the_primarys_name_only_after_a_failover_and_its_undo_li
     assert run_first(tool, refused.error).code == 0
     assert lab.client().get("/service/shop/leader") == "pg1"
 
-    undone = tool.run("undo", "--last", "--yes", lab.name)
+    refused = tool.run("undo", "--last", "--yes", lab.name)
+    assert refused.code == 20, refused.err
+    assert lab.client().get("/service/shop/leader") == "pg1"
+    undone = run_first(tool, refused.error)
     assert undone.code == 0, undone.err
     assert "Locks:" in undone.err and "/service/shop/leader makes pg2 the primary" in " ".join(undone.err.split())
 

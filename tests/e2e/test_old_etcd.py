@@ -31,7 +31,7 @@ def test_old_etcd_recovers_from_two_disks_lost_under_load_and_is_undone(
     assert "Promote" not in {step["step"] for step in done["steps"]}
     assert_whole(lab, tool, acknowledged)
     assert original_containers(lab) == before
-    undone = tool.run("undo", done["run"], "--yes", lab.name)
+    undone = tool.run("undo", done["run"], "--keep-revision", "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
 

@@ -91,7 +91,7 @@ def test_quadlet_containers_are_recovered_and_returned_to_their_units(fleet: Fle
             "active",
             "etcd",
         ]
-        undone = tool.run("undo", done["run"], "--yes", lab.name)
+        undone = tool.run("undo", done["run"], "--keep-revision", "--yes", lab.name)
         assert undone.code == 0, undone.err
         assert lab.shell(leader, "systemctl is-active etcd; podman ps --all --format {{.Names}}").split() == [
             "active",

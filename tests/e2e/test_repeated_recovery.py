@@ -37,7 +37,7 @@ def test_a_rejoined_node_can_be_the_survivor_of_the_next_recovery(fleet: Fleet) 
     assert all(client.verify(keys, name).is_intact for name in HOSTS)
     assert lab.shell("etcd2", "docker inspect -f '{{.Id}} {{.HostConfig.RestartPolicy.Name}}' etcd").split() == made
     assert tool.run("verify").code == 0
-    undone = tool.run("undo", again["run"], "--yes", lab.name)
+    undone = tool.run("undo", again["run"], "--keep-revision", "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert lab.shell("etcd2", "docker inspect -f '{{.Id}} {{.HostConfig.RestartPolicy.Name}}' etcd").split() == made
     assert "etcd" not in lab.shell("etcd3", "docker ps -a --format '{{.Names}}'").split()

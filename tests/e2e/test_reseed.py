@@ -55,7 +55,7 @@ def test_a_lost_majority_is_reseeded_under_the_same_ids_and_undone(fleet: Fleet,
     lab.power_on(*(host.name for host in lab.hosts))
     lab.wait_healthy()
     assert_whole(lab, tool, acknowledged)
-    undone = tool.run("undo", done["run"], "--yes", lab.name)
+    undone = tool.run("undo", done["run"], "--keep-revision", "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
 
@@ -152,7 +152,7 @@ def test_hosts_whose_containers_were_removed_are_reseeded(fleet: Fleet) -> None:
     assert {step["node"] for step in done["steps"] if step["step"] == "StartNew"} == {removed, replaced}
     assert_whole(lab, tool, acknowledged)
     assert ids_of(tool) == ids
-    undone = tool.run("undo", done["run"], "--yes", lab.name)
+    undone = tool.run("undo", done["run"], "--keep-revision", "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
 

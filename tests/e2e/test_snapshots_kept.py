@@ -77,7 +77,7 @@ def test_an_interrupted_restore_is_resumed_and_then_undone(fleet: Fleet) -> None
     assert all(ROLLING in said for said in running.values())
     for number in range(5):
         lab.client().put(f"/since/{number}", "x")
-    undone = tool.run("undo", done["run"], "--yes", lab.name, "--json")
+    undone = tool.run("undo", done["run"], "--keep-revision", "--yes", lab.name, "--json")
     assert undone.code == 0, undone.err
     assert undone.document["written_since"] == 5
     assert "LOSES" in undone.err

@@ -64,7 +64,7 @@ def test_two_lost_disks_of_three_are_recovered_and_undone(fleet: Fleet, method: 
     assert_whole(lab, tool, acknowledged)
     power_cut(lab)
     assert_whole(lab, tool, acknowledged)
-    undone = tool.run("undo", done["run"], "--yes", lab.name)
+    undone = tool.run("undo", done["run"], "--keep-revision", "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert picture(lab) == was
 

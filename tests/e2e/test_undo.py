@@ -49,7 +49,7 @@ def test_undo_of_a_finished_recovery_restores_containers_and_data_exactly(fleet:
     for number in range(5):
         lab.client().put(f"/later/{number}", "x")
     run = run_of(lab)
-    undone = tool.run("undo", run, "--yes", lab.name, "--json")
+    undone = tool.run("undo", run, "--keep-revision", "--yes", lab.name, "--json")
     assert undone.code == 0, undone.err
     assert undone.document["outcome"] == "undone"
     assert undone.document["written_since"] >= 5
@@ -69,14 +69,14 @@ def test_undo_names_an_unreachable_host_and_finishes_when_repeated(fleet: Fleet)
     tool.recover(lab.name, "--method", "reset")
     run = run_of(lab)
     lab.cut("etcd3")
-    first = tool.run("undo", run, "--yes", lab.name)
+    first = tool.run("undo", run, "--keep-revision", "--yes", lab.name)
     assert first.code == 21, first.err
     assert "etcd3" in first.err
     assert "running" in lab.shell(
         SURVIVOR, "docker inspect -f '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' etcd"
     )
     lab.reconnect("etcd3")
-    second = tool.run("undo", run, "--yes", lab.name)
+    second = tool.run("undo", run, "--keep-revision", "--yes", lab.name)
     assert second.code == 0, second.err
     assert list_containers(lab, "etcd3") == [ROLLING]
 

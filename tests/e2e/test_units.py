@@ -173,7 +173,7 @@ def test_undo_restores_the_data_and_releases_the_units(fleet: Fleet, managed: li
     assert done["outcome"] == "recovered"
     # a unit that was stopped is given back stopped, its etcd running: the container has its own restart policy
     assert states(lab) == dict.fromkeys(HOSTS, "inactive /etcd on-failure running")
-    ran = tool.run("undo", done["run"], "--yes", lab.name)
+    ran = tool.run("undo", done["run"], "--keep-revision", "--yes", lab.name)
     assert ran.code == 0, ran.err
     assert lab.exec(leader, ["test", "-e", DROP_IN]).returncode != 0
     for name in others:

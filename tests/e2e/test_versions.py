@@ -83,7 +83,7 @@ def test_a_half_upgraded_cluster_refuses_incompatible_joins_and_can_be_reseeded(
     assert_whole(lab, tool, acknowledged)
     said = {node["name"]: node["etcd"]["version"] for node in tool.run("diagnose", "--json").document["nodes"]}
     assert said == {"etcd1": new, "etcd2": old, "etcd3": old}
-    assert tool.run("undo", reseeded["run"], "--yes", lab.name).code == 0
+    assert tool.run("undo", reseeded["run"], "--keep-revision", "--yes", lab.name).code == 0
     assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
     for name in others:  # what it says is to be done
         lab.upgrade_etcd(name, new, start=False)  # two that start blank would be an empty cluster

@@ -140,7 +140,7 @@ def test_a_run_of_the_previous_release_is_undone(data: Path) -> None:
     ]
     paths = RunPaths(f"{data}.fleetrecover", RUN)
     for action in (
-        actions.mark_undo_open(paths, raises=False),
+        actions.mark_undo_open(paths, "keep"),
         actions.restore_original_data(Containers("true").in_use_guard, paths, str(data)),
     ):
         assert LocalShell().run(action.command).ok

@@ -112,7 +112,7 @@ def _actions() -> Iterator[Made]:
     yield "bring_record", a.move_run_dir_to_data_disk(PLAIN, "/spare/r1")
     yield "mark", a.mark_run_state(PLAIN, "finished")
     yield "mark undone", a.mark_run_state(PLAIN, "undone")
-    yield "mark undoing", a.mark_undo_open(PLAIN, raises=True)
+    yield "mark undoing", a.mark_undo_open(PLAIN, "raise")
     yield "unmark undoing", a.remove_undo_mark(PLAIN)
     yield "inherit_stopped", a.inherit_stopped_dependents(PLAIN, replace(PLAIN, run="r0"))
     yield "open_run", a.create_run_dir(PLAIN, {"run": "r1", "survivor": "n1"})

@@ -468,7 +468,7 @@ def try_undo(lab: Lab, cell: Cell) -> Finding:
     found = sorted({path.name for host in lab.hosts for path in runs_on(lab, host.name)})
     if not found:
         return Finding(tuple(codes), False, 0, 0, False, (), 0.0, f"no run was begun: {said}")
-    code, said = run(lab, Fault(lab.name), "undo", found[0], "--yes", lab.name)
+    code, said = run(lab, Fault(lab.name), "undo", found[0], "--keep-revision", "--yes", lab.name)
     codes.append(code)
     after = {name: picture(lab, name) for name in HOSTS}
     differ = tuple(f"{name}: was {before[name]}, is {after[name]}" for name in HOSTS if before[name] != after[name])

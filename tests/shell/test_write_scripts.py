@@ -344,7 +344,7 @@ def test_reopening_an_undone_run_records_the_state_again(shell: list[str], paths
 
 
 def test_finishing_a_run_clears_its_undoing_marker(shell: list[str], paths: RunPaths) -> None:
-    assert code(shell, actions.mark_undo_open(paths, raises=False)) == 0
+    assert code(shell, actions.mark_undo_open(paths, "keep")) == 0
     assert code(shell, actions.mark_run_state(paths, "finished")) == 0
     assert not Path(paths.path_of("undoing")).exists()
     assert Path(paths.path_of("finished")).exists()

@@ -230,14 +230,16 @@ def test_a_stream_that_was_closed_before_the_start_stays_absent(closed, monkeypa
 
 
 @pytest.mark.parametrize(("second", "is_finished"), [(signal.SIGTERM, True), (signal.SIGINT, False)])
-def test_a_deferred_signal_arrives_after_the_block_which_only_a_second_ctrl_c_ends(second, is_finished, capfd):
+def test_a_deferred_signal_arrives_after_the_block_whose_waits_only_a_second_ctrl_c_ends(second, is_finished, capfd):
     def work():
         with signals.defer_signals("one moment"):
             signal.raise_signal(signal.SIGTERM)
             signal.raise_signal(second)
+            moved.append(True)
+            signals.raise_if_impatient()
             finished.append(True)
 
-    finished = []
+    moved, finished = [], []
     install_signal_handlers()
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
@@ -246,4 +248,5 @@ def test_a_deferred_signal_arrives_after_the_block_which_only_a_second_ctrl_c_en
         assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
     finally:
         signal.signal(signal.SIGINT, before)
+    assert moved
     assert bool(finished) is is_finished and "one moment" in capfd.readouterr().err

@@ -54,6 +54,7 @@ from fleetrecover.report.refusal import end_with_error
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survivor.choice import Choice
+from fleetrecover.util.signals import Terminated
 from tests.worlds import restore_effects
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
 from tests.worlds.removals import Screen, only_named_removals
@@ -72,11 +73,13 @@ class Command:
     whatever: bool = False
     method: str = "auto"
     task: str = ""  # of a single step
-    keep_revision: bool = False  # of an undo
+    keep_revision: bool = False
 
     @property
     def options(self) -> RecoverOptions:
-        return RecoverOptions(dead=self.dead, survivor=self.survivor, method=self.method)
+        return RecoverOptions(
+            dead=self.dead, survivor=self.survivor, method=self.method, keep_revision=self.keep_revision
+        )
 
     def __str__(self) -> str:
         words = [self.verb, *([self.run] if self.run else []), *(f"--dead {name}" for name in sorted(self.dead))]
@@ -382,6 +385,17 @@ def stopping_at_failures() -> Iterator[None]:
         yield
 
 
+@contextmanager
+def undoing_with_keep_revision() -> Iterator[None]:
+    """While this lasts every undo starts the old data as it is."""
+
+    def undo(world: World, command: Command, answer: Answer) -> None:
+        _undo(world, replace(command, keep_revision=True), answer)
+
+    with mock.patch.dict(_DOERS, undo=undo):
+        yield
+
+
 # --- commands ---------------------------------------------------------------------------------------------------------
 
 
@@ -412,7 +426,7 @@ def type_in(world: World, command: Command) -> Answer:
         answer.report = getattr(error, "report", None)
         if error.hint:
             answer.hints.insert(0, (error.hint, None, "error"))
-    except KeyboardInterrupt:
+    except KeyboardInterrupt, Terminated:
         answer.code, answer.message = 130, "interrupted"
         answer.hints.insert(0, ("run the same command again to go on where it stopped", None, "error"))
     except Exception as error:
@@ -498,6 +512,9 @@ def _undo(world: World, command: Command, answer: Answer) -> None:
     )
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
     answer.is_available, answer.lowered_revision = done.is_available, done.lowered_revision
+    answer.next_steps = fleetrecover.flows.undo.flow.advise_on_revision(
+        holds=done.holds, is_lowered=done.lowered_revision
+    )
 
 
 def _restore(world: World, command: Command, answer: Answer) -> None:

@@ -94,6 +94,8 @@ class Kept:
     undone: bool = False
     undoing: bool = False
     undo_raises: bool | None = None
+    undo_holds: bool = False
+    held_index: int | None = None
     note: Mapping[str, Any] | None = None  # restore.json
     files: frozenset[str] = frozenset()  # of a restore: "snapshot.db", "trial.json" and "adopted"
     restored: Disk | None = None
@@ -123,6 +125,8 @@ class Kept:
             bumped="bumped" in parts,
             finished=self.finished and not (self.undoing and self.undone),
             undo_raises=self.undo_raises,
+            undo_holds=self.undo_holds and self.undoing,
+            held_index=self.held_index,
             undone=self.undone,
             proof=self.proof,
             taken_back=self.taken_back,

@@ -222,7 +222,7 @@ def originals_are_kept(night: Night, step: Step) -> Found:
 
 
 def undo_gives_back(night: Night, step: Step) -> Found:
-    """I5: undo gives back what was before the run, or says no before the first change."""
+    """I5: `undo --keep-revision` gives back what was before the run, or says no before the first change."""
     answer = step.answer
     if answer is None or answer.command.verb != "recover" or not answer.plans or not step.changed:
         return
@@ -230,7 +230,7 @@ def undo_gives_back(night: Night, step: Step) -> Found:
     if answer.plans[0].resumed or all(run not in host.kept for host in night.world.hosts):
         return
     again = night.world.copy()
-    done = type_in(again, Command("undo", run=run))
+    done = type_in(again, Command("undo", run=run, keep_revision=True))
     again.settle()
     if done.crash:
         yield Failure("I5", f"undo crashes: {done.crash}", done.message)
@@ -242,6 +242,29 @@ def undo_gives_back(night: Night, step: Step) -> Found:
         served = frozenset(host.name for host in oracle.serving(night.world))
         first = night.steps[0].before if night.steps else step.before
         yield from given_back(step.before, again, done, answer, served, first=first, sure=forgetful(night, step))
+
+
+def revision_does_not_fall(night: Night, step: Step) -> Found:
+    """I9: after a rebuild, a plain undo and `recover`, nobody serves below the revision that clients saw, unless that is said."""
+    answer = step.answer
+    if answer is None or answer.command.verb != "recover" or answer.code or not answer.plans:
+        return
+    if answer.plans[0].remedy is not Remedy.RESET or not oracle.serving(night.world):
+        return
+    again = night.world.copy()
+    seen = min(host.disk.revision for host in oracle.serving(again))
+    done = type_in(again, Command("undo", run=answer.plans[0].run))
+    again.settle()
+    if done.crash or done.code == 22:
+        yield Failure("I9", f"a plain undo fails: {done.crash or gist(done.message)}", done.message)
+    if done.code or done.lowered_revision:
+        return
+    recovered = type_in(again, Command("recover"))
+    again.settle()
+    if recovered.crash:
+        yield Failure("I9", f"recover crashes after an undo: {recovered.crash}", recovered.message)
+    if low := [host.name for host in oracle.serving(again) if host.disk.revision < seen]:
+        yield Failure("I9", "the revision falls after an undo", f"{low}: {done.message}; {recovered.message}")
 
 
 def given_back(
@@ -394,6 +417,7 @@ INVARIANTS: tuple[Callable[[Night, Step], Found], ...] = (
     every_error_is_shown,
     originals_are_kept,
     undo_gives_back,
+    revision_does_not_fall,
     refused_is_unchanged,
     proof_is_true,
     serving_is_left_alone,

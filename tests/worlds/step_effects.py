@@ -58,8 +58,8 @@ class Hands(Driver):
         self.world.failed_hosts |= {hazard.host, *hazard.others}
         if hazard.kind == "interrupt":
             raise KeyboardInterrupt
-        if hazard.kind == "signal":
-            signal.raise_signal(signal.SIGINT)
+        if hazard.kind in ("signal", "term"):
+            signal.raise_signal(signal.SIGINT if hazard.kind == "signal" else signal.SIGTERM)
         elif hazard.kind in ("power", "burn"):
             self.world.power(self.world.host(hazard.host), "off")
             self.world.host(hazard.host).gone |= hazard.kind == "burn"
@@ -234,7 +234,8 @@ def other_effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case "RestartHung":
             yield partial(_restart, world, host, about.name)
         case "BeginUndo":
-            yield partial(_mark, host, step.paths.run, undoing=True, undo_raises=about.raises)
+            choice = {"undo_raises": about.raises, "undo_holds": about.holds, "held_index": about.held_index}
+            yield partial(_mark, host, step.paths.run, undoing=True, **choice)
         case "CancelUndo":
             yield partial(
                 restore_effects.start_api_server,

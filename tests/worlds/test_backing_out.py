@@ -486,10 +486,11 @@ def test_a_host_that_fails_at_any_point_of_the_undo_costs_no_write_and_blinds_no
 
 def test_an_earlier_restore_is_undone_after_an_undo_that_raised_the_revision() -> None:
     world, old, _ = restored_cluster()
+    first = world.last_run
     with_restore(world)
     assert type_in(world, UNDO).code == 0
     seen = revision_of(world)
-    answer = type_in(world, UNDO)
+    answer = type_in(world, Command("undo", run=first))
     assert (answer.code, answer.lowered_revision) == (0, False), answer.message
     assert revision_of(world) > seen and [old <= host.disk.writes for host in oracle.serving(world)] == [True] * 3
 
@@ -501,7 +502,8 @@ def test_the_undo_of_a_recovery_says_what_to_restart_if_a_returned_member_gives_
     seen, alone = revision_of(world), world.copy()
     assert type_in(alone, UNDO).code == 21 and not oracle.serving(alone)
     on(world, "n2", "n3")
-    answer = type_in(world, UNDO)
+    assert type_in(world, UNDO).code == 20
+    answer = type_in(world, UNDO_ANYWAY)
     assert (answer.code, answer.lowered_revision) == (0, True), answer.message
     assert revision_of(world) < seen and len(world.hosts[0].kept) == 1
 
@@ -698,10 +700,11 @@ def test_only_the_undo_of_a_restore_that_replaced_the_data_releases_marks(monkey
 
 def test_an_earlier_undo_that_finds_it_cannot_raise_after_all_says_what_to_restart(monkeypatch) -> None:
     world, _, _ = restored_cluster()
+    first = world.last_run
     with_restore(world)
     assert type_in(world, UNDO).code == 0
     monkeypatch.setattr("fleetrecover.planning.undo.planner.can_raise_revision", lambda *_: has_raised(world))
-    assert_undone_without_raise(world)
+    assert_undone_without_raise(world, first)
 
 
 @pytest.mark.parametrize("when", [lambda now: len(oracle.serving(now)) < 3, is_raising, is_serving_raised_data])
@@ -776,7 +779,7 @@ def test_without_a_bump_an_undo_lowers_the_revision_only_by_the_writes_since_the
     recover(build_environment(world, Answer(RECOVER, 0)), options)
     world.client_writes(writes)
     on(world, "n2", "n3")
-    answer = type_in(world, UNDO)
+    answer = type_in(world, UNDO_ANYWAY if lowers else UNDO)
     assert (answer.code, answer.lowered_revision) == (0, lowers), answer.message
 
 
@@ -834,4 +837,5 @@ def test_an_undo_that_a_repair_prevents_offers_the_backup_of_the_only_survivor(i
     if is_other_unread:
         off(world, "n2")
     answer = type_in(world, Command("undo", run=run))
-    assert answer.code == 20 and ("--replace-living" in answer.refusal.hint) is not is_other_unread, answer.refusal.hint
+    assert answer.code == 20 and "--replace-living n1:" in answer.refusal.hint
+    assert answer.next_steps.steps[-1].is_alternative is is_other_unread, answer.refusal.hint

@@ -147,7 +147,7 @@ def test_old_data_that_was_put_back_onto_empty_disks_binds() -> None:
     """Nothing is withdrawn there, and no member had to be stopped."""
     world = restored()
     wiped(world, "n1", "n2", "n3")
-    run = interrupt_undo(world, lambda now: now.host("n1").disk, Command("undo", run=UNDO.run, whatever=True))
+    run = interrupt_undo(world, lambda now: now.host("n1").disk, replace(UNDO_ANYWAY, whatever=True))
     assert_every_screen_names_the_undo(world, run)
 
 
@@ -161,6 +161,41 @@ def test_an_idle_undo_binds_only_while_a_host_cannot_be_read() -> None:
     on(world, "n3")
     assert type_in(world, RECOVER).code == 0
     assert_serves(world, writes)
+
+
+@pytest.mark.parametrize("prepare", [recovered, restored])
+@pytest.mark.parametrize("dead", [("n3",), ("n2", "n3")])
+def test_hosts_that_are_declared_dead_keep_no_idle_undo_open(prepare, dead) -> None:
+    world = prepare()
+    cancel_undo(world)
+    writes = write(world)
+    off(world, *dead)
+    assert f"`fleetrecover recover --dead {' --dead '.join(dead)}`" in type_in(world, RECOVER).refusal.hint
+    answer = type_in(world, Command("recover", frozenset(dead)))
+    assert answer.code == 10, answer.message
+    assert writes <= world.host("n1").disk.writes and world.host("n1").has_api_server
+
+
+def test_a_dead_host_that_returns_fenced_does_not_revive_the_undo() -> None:
+    world = recovered()
+    interrupt_undo(world, lambda now: len(oracle.serving(now)) < 3)
+    [fenced] = (host.name for host in world.hosts if not host.process)
+    off(world, fenced)
+    assert type_in(world, Command("recover", frozenset({fenced}))).code == 10
+    writes = write(world)
+    on(world, fenced)
+    world.host(fenced).has_api_server = True
+    answer = type_in(world, RECOVER)
+    assert answer.code == 0, answer.message
+    assert_serves(world, writes)
+
+
+def test_a_fenced_survivor_keeps_the_undo_open_beside_dead_hosts() -> None:
+    world = recovered()
+    interrupt_undo(world, lambda now: not any(host.process for host in now.hosts))
+    off(world, "n2", "n3")
+    answer = type_in(world, Command("recover", frozenset({"n2", "n3"})))
+    assert answer.code == 20 and "only partly restored" in answer.message
 
 
 @pytest.mark.parametrize("when", [open_undos, lambda now: len(oracle.serving(now)) < 3])

@@ -11,7 +11,7 @@ from fleetrecover.facts import RESEED
 from fleetrecover.model import Fleet
 from tests.worlds import manual_changes, outage_series
 from tests.worlds.builders import new_machine, off, on, product, serving, wiped  # noqa: F401 - an autouse fixture
-from tests.worlds.harness import Clock, Command, stopping_at_failures
+from tests.worlds.harness import Clock, Command, stopping_at_failures, undoing_with_keep_revision
 from tests.worlds.manual_changes import live_with_people
 from tests.worlds.regressions import available, fault, fenced, has_part, open_run
 
@@ -96,6 +96,7 @@ def test_a_member_returns_after_two_resets_with_more_than_the_first_one_kept():
     assert (returned.disk.writes & world.acknowledged) - resets[0].writes
 
 
+@undoing_with_keep_revision()
 def test_two_bastions_with_different_host_names_record_the_same_run():
     assert any(
         len({kept.manifest.naming for kept in records(world, answer.command.run)}) == 2
@@ -131,6 +132,7 @@ def test_a_run_records_a_container_that_another_run_has_fenced():
     )
 
 
+@undoing_with_keep_revision()
 def test_an_undo_follows_a_planned_reset_that_moved_no_data_and_replaced_a_member():
     world, answer = before("undo", live_with_people(5021930))[-1]
     run = records(world, answer.command.run)

@@ -1,15 +1,20 @@
-"""Ctrl-C leaves no serving member with a blocked unit, and the run can still be resumed or undone."""
+"""After a signal a run is open or has ended normally. No serving member keeps a blocked unit."""
 
 import itertools
 import signal
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 
+from fleetrecover.cli.interrupt import handle_ctrl_c
+from fleetrecover.report.waits import Waits
+from fleetrecover.util.signals import HEEDED, install_signal_handlers
 from tests.worlds import oracle
-from tests.worlds.builders import product, wiped  # noqa: F401
-from tests.worlds.harness import Command, type_in
-from tests.worlds.test_backing_out import RECOVER, RESTORE, UNDO_ANYWAY, broken_cluster, with_restore
+from tests.worlds.builders import off, product, stopped, wiped  # noqa: F401
+from tests.worlds.harness import Answer, Command, type_in
+from tests.worlds.step_effects import Hands
+from tests.worlds.test_backing_out import RECOVER, RESTORE, UNDO, UNDO_ANYWAY, broken_cluster, with_restore
 from tests.worlds.world import Hazard, World
 
 
@@ -75,8 +80,82 @@ def test_ctrl_c_before_a_start_stops_at_once_and_starts_no_unit() -> None:
     assert [host.unit.active for host in world.hosts if host.unit.held_by] == [False]
 
 
-def test_a_second_ctrl_c_exits_without_touching_a_unit() -> None:
+def test_a_stage_that_a_second_ctrl_c_has_ended_still_unblocks_the_serving_members() -> None:
     world = broken_cluster("units")
     world.hazard = Hazard(1, "interrupt", when=blocked_and_serving)
     assert type_in(world, RESTORE).code == 130
-    assert not any(host.unit.active for host in world.hosts)
+    assert oracle.serving(world)
+    assert blocked_and_serving(world) == []
+
+
+ENDINGS = {
+    "restore": (lambda _: None, RESTORE),
+    "reseed": (lambda world: wiped(world, "n2", "n3"), RECOVER),
+    "reset": (lambda world: wiped(world, "n2", "n3"), Command("recover", method="reset")),
+    "repair": (lambda world: wiped(world, "n3"), RECOVER),
+    "start": (stopped, RECOVER),
+    "undo": (lambda world: (with_restore(world), with_restore(world)), UNDO),
+}
+
+
+def type_under_handlers(world: World, command: Command) -> Answer:
+    """Type a command with the signal handlers of the command line."""
+    before = {number: signal.signal(number, signal.SIG_DFL) for number in HEEDED}
+    try:
+        install_signal_handlers()
+        with handle_ctrl_c(Waits(print)):
+            return type_in(world, command)
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+
+
+def runs_of(world: World) -> tuple[set[str], set[str]]:
+    """Return the operator's runs that are closed on a host, and those that are undone."""
+    records = [(run, each) for host in world.hosts for run, each in host.kept.items() if each.manifest]
+    closed = {run for run, each in records if each.finished and not each.manifest.undoes}
+    return closed, {run for run, each in records if each.undone}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["signal", pytest.param("term", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("job", [pytest.param(job, marks=pytest.mark.slow if job == "undo" else ()) for job in ENDINGS])
+def test_a_signal_after_any_effect_leaves_the_run_open_or_lets_it_end(job: str, kind: str) -> None:
+    prepare, command = ENDINGS[job]
+    start = broken_cluster("healthy")
+    prepare(start)
+    undisturbed = start.copy()
+    assert type_in(undisturbed, command).code == 0
+    expected, codes = list(map(len, runs_of(undisturbed))), set()
+    for count in itertools.count(1):
+        world = start.copy()
+        world.hazard = Hazard(count, kind)
+        answer = type_under_handlers(world, command)
+        if world.hazard is not None:
+            break
+        codes.add(answer.code)
+        if answer.code == 130:
+            assert runs_of(world) == runs_of(start), world.log
+            answer = type_in(world, command)
+        assert answer.code == 0, f"{answer.message} {world.log}"
+        assert len(runs_of(world)[0]) == expected[0], world.log
+        assert len(runs_of(world)[1]) == expected[1] or job == "restore", world.log  # it may withdraw an idle one
+    assert codes == {0, 130}
+
+
+def test_a_restore_whose_last_answers_are_lost_does_not_advise_its_repetition() -> None:
+    world = broken_cluster("healthy")
+    is_closed = lambda now: any(each.finished for each in now.hosts[0].kept.values())  # noqa: E731
+    world.hazard = Hazard(1, "fail", "n1", when=is_closed)
+    original = Hands.disturb
+
+    def lose_links(driver: Hands) -> None:
+        if is_closed(world):
+            off(world, "n1", "n2", "n3")
+        original(driver)
+
+    with mock.patch.object(Hands, "disturb", lose_links):
+        answer = type_in(world, RESTORE)
+    assert answer.code == 21
+    assert "same command" not in answer.next_steps.text
+    assert "`fleetrecover diagnose`" in answer.next_steps.text

@@ -7,8 +7,8 @@ import pytest
 
 from fleetrecover.flows.undo import flow as undo_flow
 from tests.worlds import oracle
-from tests.worlds.builders import product, serving  # noqa: F401
-from tests.worlds.harness import Answer, Command, type_in
+from tests.worlds.builders import off, on, product, serving  # noqa: F401
+from tests.worlds.harness import Answer, Command, build_environment, type_in
 from tests.worlds.test_backing_out import (
     RESTORE,
     UNDO,
@@ -21,7 +21,7 @@ from tests.worlds.test_backing_out import (
     with_restore,
 )
 from tests.worlds.test_cancelled_undo import cancel_undo, interrupt_undo
-from tests.worlds.world import World
+from tests.worlds.world import Hazard, World
 
 
 def refused(world: World, command: Command) -> Answer:
@@ -81,6 +81,43 @@ def test_an_undo_that_would_lower_the_revision_needs_the_option(fault: str) -> N
     assert (answer.code, answer.lowered_revision, has_raised(world)) == (0, True, False)
 
 
+@pytest.mark.parametrize(("fault", "outlier"), [("first differs", "n1"), ("last differs", "n3")])
+def test_after_members_have_differed_the_majority_is_offered_and_started_first(fault: str, outlier: str) -> None:
+    _, world = restored_from(fault)
+    [offered] = offered_backups(refused(world, UNDO))
+    assert offered != outlier
+    world.hazard = Hazard(1, "interrupt", when=lambda now: is_running_old_data(now, outlier))
+    assert type_in(world, UNDO_ANYWAY).code == 130
+    assert all(is_running_old_data(world, host.name) for host in world.hosts)
+
+
+def is_running_old_data(world: World, name: str) -> bool:
+    host = world.host(name)
+    return host.process is not None and "withdrawn" in host.kept[world.last_run].parts
+
+
+def test_last_means_the_newest_run_even_if_that_is_undone() -> None:
+    world, _, _ = restored_cluster()
+    first = world.last_run
+    with_restore(world)
+    assert type_in(world, UNDO).code == 0
+    stops = world.stops
+    report = undo_flow.undo_run(build_environment(world, Answer(UNDO, 0)), UNDO.run)
+    assert (report.outcome, report.previous_run, world.stops) == ("nothing", first, stops)
+
+
+def test_last_finishes_an_undo_that_lacks_a_host() -> None:
+    world, _, _ = restored_cluster()
+    with_restore(world)
+    second = world.last_run
+    off(world, "n3")
+    assert type_in(world, UNDO_ANYWAY).code == 21
+    on(world, "n3")
+    assert type_in(world, UNDO).code == 0
+    assert {run for host in world.hosts for run, each in host.kept.items() if each.undone} == {second}
+    assert world.host("n3").kept[second].undone
+
+
 def test_the_option_does_not_prevent_a_raise() -> None:
     world, _, _ = restored_cluster()
     assert type_in(world, UNDO_ANYWAY).code == 0 and has_raised(world)
@@ -91,12 +128,13 @@ def test_no_option_is_needed_if_no_quorum_follows() -> None:
     assert type_in(world, UNDO).code == 0 and not oracle.serving(world)
 
 
-def test_no_option_is_needed_if_the_restored_cluster_has_no_quorum() -> None:
+def test_the_option_is_needed_also_if_the_restored_cluster_is_down_by_now() -> None:
     _, world = restored_from("one stopped")
     for host in world.hosts:
         world.stop(host, host.containers[0].id)
     world.settle()
-    assert type_in(world, UNDO).code == 0
+    refused(world, UNDO)
+    assert type_in(world, UNDO_ANYWAY).code == 0
 
 
 def test_an_undo_that_began_without_a_raise_is_resumed_without_one_and_without_the_option() -> None:
@@ -112,7 +150,7 @@ def test_an_undo_that_was_interrupted_in_a_later_runs_part_still_raises() -> Non
     first = world.last_run
     with_restore(world)
     assert type_in(world, UNDO).code == 0
-    interrupt_undo(world, lambda now: not oracle.serving(now))
+    interrupt_undo(world, lambda now: not oracle.serving(now), Command("undo", run=first))
     answer = type_in(world, Command("undo", run=first))
     assert (answer.code, answer.lowered_revision) == (0, False), answer.message
 

@@ -21,7 +21,7 @@ class Hazard:
 
     A host that burns is gone for good, with its disk. One that is "cut" runs on, beyond a partition. After "break" its
     etcd exits at each start. With `when`, only effects that leave such a state are counted. A "signal" is a real
-    SIGINT, which the run may defer.
+    SIGINT, and "term" a SIGTERM, which the run may defer.
     """
 
     after: int

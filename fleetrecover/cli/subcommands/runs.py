@@ -15,22 +15,22 @@ from fleetrecover.cli.context import (
     print_message,
     register_plan_with_live_view,
     require_confirmation,
+    require_named_primaries,
     settings,
 )
-from fleetrecover.cli.params import Yes
+from fleetrecover.cli.params import PatroniPrimary, Yes
 from fleetrecover.errors import Degraded, FleetRecoverError, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
-from fleetrecover.next_steps import Advice, as_advice
+from fleetrecover.next_steps import Advice, NextStep, as_advice
 lazy from fleetrecover.cluster.options import Remedy
 lazy from fleetrecover.cluster.runs import closed_run_ids, run_by_id
 lazy from fleetrecover.diagnosis.advice import refuse_missing_permissions
-lazy from fleetrecover.endings.run_advice import restart_clients_advice
 lazy from fleetrecover.endings.triage import Ending
 lazy from fleetrecover.facts import Survey
 lazy from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
 lazy from fleetrecover.flows.undo import flow as undo_flow
 lazy from fleetrecover.flows.undo.cleanup import delete_run_backups, require_healthy_cluster
-lazy from fleetrecover.flows.undo.flow import UndoEnvironment, UndoReport, build_dry_run_report
+lazy from fleetrecover.flows.undo.flow import UndoEnvironment, UndoReport, advise_on_revision, build_dry_run_report
 lazy from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
     describe_losses,
@@ -88,20 +88,21 @@ _DryRun = Annotated[bool, typer.Option("--dry-run", help=_("Print the plan and c
 @app.command()
 def undo(
     run: MaybeRun = None,
-    last: Annotated[bool, typer.Option("--last", help=_("The latest run that is not undone."))] = False,
+    last: Annotated[bool, typer.Option("--last", help=_("The newest run, even if that is undone already."))] = False,
     yes: Yes = None,
     accept_loss: AcceptLoss = None,
     keep_revision: Annotated[
         bool,
-        typer.Option("--keep-revision", help=_("Undo a restore even if the revision cannot be raised, and goes down.")),
+        typer.Option("--keep-revision", help=_("Start the old data even below the revision that clients have seen.")),
     ] = False,
+    patroni_primary: PatroniPrimary = None,
     dry_run: _DryRun = False,
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
     wanted = _require_run_or_option(run, LAST if last else None, "--last")
     accepted = _parse_accept_loss(accept_loss)
     with open_fleet() as (fleet, transport):
-        env = _build_undo_environment(fleet, transport, yes, dry_run=dry_run)
+        env = _build_undo_environment(fleet, transport, yes, dry_run=dry_run, primaries=patroni_primary or ())
         done = undo_flow.undo_run(env, wanted, accepted, keep_revision=keep_revision)
     if settings.json:
         print_json(_undo_report_document(done), _advise_after_undo(done))
@@ -112,9 +113,13 @@ def undo(
 
 
 def _advise_after_undo(done: UndoReport) -> Advice:
-    if done.outcome != "nothing" and not done.is_available:
+    if done.outcome != "nothing" and not done.is_available and not done.holds:
         return as_advice(done.kubernetes.advice, DIAGNOSE_ADVICE)
-    return as_advice(done.kubernetes.advice, restart_clients_advice() if done.lowered_revision else None)
+    advice = as_advice(done.kubernetes.advice, advise_on_revision(holds=done.holds, is_lowered=done.lowered_revision))
+    if done.previous_run is None:
+        return advice
+    earlier = _("Only to roll back the run before it too: `fleetrecover undo {run}`", run=done.previous_run)
+    return advice + Advice(later=(NextStep(earlier, is_alternative=True),))
 
 
 def _print_undo_result(done: UndoReport) -> None:
@@ -152,6 +157,8 @@ def _describe_undo_result(done: UndoReport) -> list[str]:
                 revisions=pluralize(done.written_since, "revision"),
             )
         )
+    if done.is_available is None:
+        return [*lines, _("The wait for a leader was interrupted.")]
     if done.is_available:
         return [*lines, _("The cluster is available.")]
     return [*lines, _("The cluster has no quorum.")]
@@ -280,6 +287,7 @@ def _build_undo_environment(
     dry_run: bool = False,
     as_list: bool = False,
     losses: Sequence[str] = (),
+    primaries: Sequence[str] = (),
 ) -> Any:
     """Return the environment of undo or clean. One prompt lists the backups and `losses` of all `runs_to_clean`.
 
@@ -302,6 +310,8 @@ def _build_undo_environment(
             settings.waits.undone_run = plan.run
         if dry_run:
             _end_dry_run(plans, as_list=as_list)
+        if not runs_to_clean:
+            require_named_primaries(plan.leased, primaries, plan.cluster, yes)
         require_confirmation(plan.cluster, yes)
         if runs_to_clean:
             agreed.update({each.run: each for each in plans})

@@ -7,6 +7,7 @@ therefore be the sound majority. Their logs cannot tell: equal logs do not prove
 from collections.abc import Collection, Set
 from dataclasses import replace
 
+from fleetrecover.cluster.bumps import find_run_awaiting_raise
 from fleetrecover.cluster.members import quorum, voting_members
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
@@ -14,11 +15,12 @@ from fleetrecover.cluster.symptoms import has_failed_corruption_check
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.damage import CONTENTS_DIFFER, has_corrupt_alarm
-from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
+from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor
 from fleetrecover.etcd.integrity import compaction_floor
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.facts import ContentComparison, DataCheck, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
+from fleetrecover.next_steps import NextStep
 from fleetrecover.survivor.evidence import OTHER_CONTENT, best_known_members, build_survivor_candidates
 
 NOT_THE_KEPT_CONTENT = FindingType(OTHER_CONTENT, Severity.INFO, "{problem}")
@@ -159,6 +161,38 @@ def no_agreed_content_finding(survey: Survey) -> Finding | None:
                     choose=recover_command_with_survivor(serving[0]),
                 )
     return _NO_QUORUM_AGREES.build_finding(None, results=results, choose=recover_command_with_survivor("NAME"))
+
+
+_DIFFER_BEFORE_RAISE = CONTENTS_DIFFER.with_wording(
+    N_("raising the revision would give every member the data of one, but their contents differ: {results}"),
+    N_("to keep one member's content, and back up the others: `{choose}`"),
+)
+
+
+def must_compare_before_raise(survey: Survey, options: RecoverOptions) -> bool:
+    """Return whether a recovery would rebuild, only for the revision, a quorum of members that have their own data."""
+    if options.keep_revision or find_run_awaiting_raise(survey) is None:
+        return False
+    return _is_quorum(survey, [node.name for node in find_members_to_compare(survey)])
+
+
+def differing_before_raise_finding(survey: Survey, options: RecoverOptions) -> Finding | None:
+    """Return the refusal of such a recovery, if the members differ and the operator has chosen none."""
+    differing = [each for each in survey.comparisons or () if not each.is_equal]
+    if not differing or options.survivor is not None or options.keep_revision or not find_run_awaiting_raise(survey):
+        return None
+    results = join_text("; ", map(_describe_comparison, survey.comparisons or ()))
+    finding = _DIFFER_BEFORE_RAISE.build_finding(None, results=results, choose=recover_command_with_survivor("NAME"))
+    return finding.with_advice(finding.next_steps, keep_revision_step(options))
+
+
+def keep_revision_step(options: RecoverOptions) -> NextStep:
+    """Return the alternative to a raise that cannot be made after an undo."""
+    sentence = _(
+        "Or start each member on its own data at the old revision, and then restart every client that watches: `{start}`",
+        start=Rerun(("recover", "--keep-revision"), tuple(sorted(options.dead))),
+    )
+    return NextStep(sentence, is_alternative=True)
 
 
 def _describe_comparison(comparison: ContentComparison) -> str:

@@ -1,15 +1,17 @@
 """Findings about our own runs: open ones, interrupted undos, and the backups of closed ones."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Protocol
 
+from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.interrupted import has_undo_changed_hosts, list_idle_undos, list_unread_hosts
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.runs import ActiveRun, RunState, find_open_run, list_runs, run_by_id
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.result import Diagnosis, build_blocked_diagnosis
 from fleetrecover.diagnosis.rules.instances import leftover_container_findings
-from fleetrecover.diagnosis.suggestions import render_advice
+from fleetrecover.diagnosis.suggestions import RECOVER, render_advice
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.language import N_, _
 
@@ -41,6 +43,11 @@ UNDO_MAY_HAVE_BEGUN = UNDO_INTERRUPTED.with_wording(
     ),
 )
 
+UNDO_WAITS_FOR_HOSTS = UNDO_MAY_HAVE_BEGUN.with_wording(
+    UNDO_MAY_HAVE_BEGUN.message,
+    N_("make {names} reachable, and check again. If they are off and stay off, `{cancel}` cancels the undo"),
+)
+
 # It degrades the cluster, because it may have left an API server stopped or a unit blocked.
 UNDO_IDLE = FindingType(
     "undo-idle",
@@ -59,6 +66,9 @@ def interrupted_undo_finding(survey: Survey) -> Finding | None:
     run = max(begun)
     unread = list_unread_hosts(survey)
     if unread and not has_undo_changed_hosts(survey, run_by_id(survey, run)):
+        if not any(ssh_responds(survey.node(name)) for name in unread):
+            cancel = replace(RECOVER, dead=tuple(unread))
+            return UNDO_WAITS_FOR_HOSTS.build_finding(begun[run], run=run, names=", ".join(unread), cancel=cancel)
         return UNDO_MAY_HAVE_BEGUN.build_finding(begun[run], run=run, names=", ".join(unread))
     names = ", ".join(run_by_id(survey, run).hosts_with_open_undo)
     return UNDO_INTERRUPTED.build_finding(begun[run], run=run, names=names)

@@ -15,6 +15,7 @@ from fleetrecover import __version__
 from fleetrecover.apply.events import Events
 from fleetrecover.checks.kubernetes import with_kubernetes_health
 from fleetrecover.cluster.authentication import has_etcd_denied_access
+from fleetrecover.cluster.bumps import find_run_awaiting_raise
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import (
     dead_argument_for,
@@ -23,7 +24,7 @@ from fleetrecover.cluster.declared_dead import (
     ssh_responds,
 )
 from fleetrecover.cluster.histories import has_cluster_caught_up, positions_of_nodes_maybe_ahead
-from fleetrecover.cluster.interrupted import mark_stale_runs_finished
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished, resolve_open_undos
 from fleetrecover.cluster.leaders import (
     is_reported_leader_stopped,
     longest_election_timeout,
@@ -36,6 +37,7 @@ from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import check_api_servers
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.contents import keep_revision_step
 from fleetrecover.diagnosis.rules.members import needs_etcd_user
 from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED, refuse_dead_hosts_that_respond
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
@@ -71,6 +73,7 @@ from fleetrecover.flows.salvage import check_files_and_compare_hashes
 from fleetrecover.flows.session import Environment, generate_run_id, raise_held_if_run_is_active
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
+from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.methods.estimates import BULK, Link
 from fleetrecover.planning.recovery.methods.routes import database_and_wal_bytes
@@ -116,7 +119,7 @@ def survey_and_plan(
 ) -> tuple[Survey, Diagnosis, Plan | None]:
     """Survey, diagnose and plan. The plan is None if there is nothing to do. Raises Undetermined, Refused."""
     survey, options = survey_for_recovery(env.fleet, env.transport, options, env.sleep, env.cache)
-    with raise_held_if_run_is_active(env, survey):
+    with raise_held_if_run_is_active(env, survey), _offer_start_without_raise(survey, options):
         diagnosis = diagnose(survey, options)
         if needs_etcd_user(diagnosis.findings):
             env.ask_etcd_password()
@@ -131,6 +134,20 @@ def survey_and_plan(
         except Refused as refusal:
             refusal.diagnosed = Diagnosed(survey, mark_diagnosis_blocked(diagnosis, refusal))
             raise
+
+
+@contextmanager
+def _offer_start_without_raise(survey: Survey, options: RecoverOptions) -> Iterator[None]:
+    """Offer `--keep-revision` in a refusal, if only the raise after an undo keeps the members from simply being started."""
+    try:
+        yield
+    except (Refused, Undetermined) as refusal:
+        offer = keep_revision_step(options)
+        if options.keep_revision or offer in refusal.next_steps.steps or find_run_awaiting_raise(survey) is None:
+            raise
+        if diagnose(survey, replace(options, keep_revision=True)).remedy is Remedy.START:
+            refusal.next_steps += as_advice(offer)
+        raise
 
 
 def _collect_inputs_and_plan(
@@ -303,6 +320,7 @@ def reconcile_with_earlier_runs(survey: Survey, options: RecoverOptions) -> tupl
     refuse_dead_hosts_that_respond(survey, options)
     if options.survivor is not None:
         survey = give_up_absent_disks(survey)
+    survey = resolve_open_undos(survey, resolve_dead_arguments(survey, options).dead)
     survey = mark_stale_runs_finished(survey, merge_dead_hosts(options, survey))
     return survey, merge_dead_hosts(options, survey)
 

@@ -56,6 +56,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
     planner: RestorePlanner
     shown_locks: LeasedKeys | None = None
     command = "snapshot restore"
+    repeats_closed_run = True
 
     def survey_and_plan(self, agreed: Observation[RestorePlan] | None) -> Observation[RestorePlan]:
         run, token = (agreed.run, agreed.plan.token) if agreed else ("", secrets.token_hex(8))

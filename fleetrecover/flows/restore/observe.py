@@ -15,6 +15,7 @@ from fleetrecover.cluster.authentication import describe_missing_root_role
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments
 from fleetrecover.cluster.instances import own_container_in_fleet
+from fleetrecover.cluster.interrupted import resolve_open_undos
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.obstacles import cannot_run_etcd
 from fleetrecover.cluster.options import RecoverOptions
@@ -157,6 +158,7 @@ class RestorePlanner:
         cache = ReadCache(prefetcher=self.env.prefetcher, hints=HostHints(data_dirs=self.places))
         survey = take_survey(self.env.fleet, self.env.transport, cache=cache)
         refuse_missing_permissions(survey.nodes)
+        survey = resolve_open_undos(survey, resolve_dead_arguments(survey, RecoverOptions(self.options.dead)).dead)
         survey = check_unresponsive_for_damage(survey, self.env.transport)
         if can_compare_contents(survey):
             survey = replace(survey, hashes=collect_member_hashes(survey, self.env.transport))

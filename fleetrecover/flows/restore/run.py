@@ -82,6 +82,7 @@ from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import collect_pod_setups
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import verify_cluster
+from fleetrecover.util.signals import finish_despite_signals
 
 
 @dataclass(frozen=True)
@@ -213,15 +214,19 @@ class RestoreRun:
         latest_survey, verification = self.verify_with_retries(plan, trial)
         plan = _plan_without_failed_hosts(plan, self._left_out.errors)
         verified_at = self.env.clock()
-        schedules = ""
-        if verification.ok and not self.failures:
-            failures, schedules = close_run(driver, plan.closing, self._left_out, latest_survey)
-            self.failures.update(failures)
-        closed = verification.ok and not self.failures
         writable = driver.moments.get("writable")
         remaining = self._prepare_remaining_work(survey, latest_survey, plan)
         kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
+        # The run is closed last. Whatever ends the command before that, the same command resumes it and restores nothing.
+        can_close = verification.ok and not self.failures
+        if can_close:
+            finish_despite_signals()
         kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.handle.kubelets)
+        schedules = ""
+        if can_close:
+            failures, schedules = close_run(driver, plan.closing, self._left_out, latest_survey)
+            self.failures.update(failures)
+        closed = can_close and not self.failures
         later_runs = Advice(facts=tuple(map(describe_continuation_run, self._left_out.later_runs)))
         return RestoreReport(
             run=plan.run,

@@ -6,18 +6,21 @@ It uses the loop in `session.py`, and can be interrupted and repeated. `cleanup.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field, replace
+from functools import partial
 from itertools import takewhile
+from operator import attrgetter
 from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import UNDO
+from fleetrecover.cluster.bumps import find_run_awaiting_raise
 from fleetrecover.cluster.members import quorum
-from fleetrecover.cluster.runs import find_run_id_on_nodes, run_by_id, run_paths
+from fleetrecover.cluster.runs import find_previous_run, find_run_id_on_nodes, run_by_id, run_paths
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.diagnosis.rules.reachability import Again
-from fleetrecover.diagnosis.suggestions import Rerun
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.endings.run_advice import FinalState, reconnect_advice, restart_clients_advice
 from fleetrecover.errors import (
@@ -30,9 +33,10 @@ from fleetrecover.errors import (
     Undetermined,
     Unreachable,
 )
+from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.last_checks import await_and_check_kubernetes
-from fleetrecover.flows.leased_keys import read_backup_leased_keys
+from fleetrecover.flows.leased_keys import read_backup_leased_keys, refuse_failover_since_prompt
 from fleetrecover.flows.losses import compute_undo_losses
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.flows.session import (
@@ -49,7 +53,7 @@ from fleetrecover.flows.undo.revision import may_have_served, raise_revision_for
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host
-from fleetrecover.next_steps import as_advice
+from fleetrecover.next_steps import Advice, as_advice
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
@@ -57,6 +61,7 @@ from fleetrecover.planning.undo.clean import (
 )
 from fleetrecover.planning.undo.revision import (
     find_raising_run,
+    has_undo_begun_to_hold,
     list_raising_runs_to_undo,
     may_plan_raise,
     with_raise_recorded,
@@ -69,9 +74,11 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.shell.restore import RestoreState, read_restore_progress
 from fleetrecover.snapshots.marks import release_marks_of_undone_restore
 from fleetrecover.steps import StageName
+from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.signals import wait_unless_interrupted
 from fleetrecover.util.text import join_host_messages
 
 SLACK = 1000
@@ -103,6 +110,8 @@ class UndoReport:
     lowered_revision: bool = False  # clients that watch have to be restarted
     kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
     verification: Verification | None = None  # by the recovery that has raised the revision
+    holds: bool = False  # as in `UndoPlan`
+    previous_run: str | None = None  # if there was nothing to do
 
 
 def build_dry_run_report(plan: u.UndoPlan | CleanPlan) -> UndoReport:
@@ -125,7 +134,7 @@ def undo_run(
 ) -> UndoReport:
     """Restore the state from before the run. `accepted_loss` is the data loss that the operator explicitly accepted.
 
-    `keep_revision` allows the undo of a restore that cannot raise the revision. Raises InputError, Refused or Held before
+    `keep_revision` starts the old data even below a revision that clients have seen. Raises InputError, Refused or Held before
     any change, and StoppedPartWay after.
     """
     return run_flow(_Undo(env, run_name, accepted_loss or AcceptedLoss(), keep_revision), env)
@@ -162,6 +171,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
     accepted: AcceptedLoss
     keep_revision: bool
     verification: Verification | None = None
+    shown_locks: LeasedKeys | None = None
     command = "undo"
     stopped = "undo-stopped"
 
@@ -174,7 +184,10 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             run = agreed.run if agreed else _resolve_run_to_undo(survey, self.run_name)
             later = _list_later_runs(survey, run)
             may_raise = may_plan_raise(survey, run, later)
-            survey, plan = _read_backups_and_plan_undo(self.env, survey, run, later, may_raise=may_raise)
+            survey, make_plan = _read_backups(self.env, survey, run, later)
+            plan = make_plan(may_raise=may_raise)
+            if self.must_hold(survey, plan):
+                plan = make_plan(holds=True)
             if not plan.stages and agreed is None:
                 return NothingToDo(_build_already_undone_report(survey, plan))
             if plan.blinds_watchers and not plan.agreed and not self.keep_revision:
@@ -185,14 +198,24 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             _refuse_unknown_write_loss(plan, self.accepted)
             return Observation(survey, run, plan)
 
+    def must_hold(self, survey: Survey, plan: u.UndoPlan) -> bool:
+        """Return whether the members stay stopped, so that no returning machine gives them a quorum at the old revision."""
+        if plan.agreed:
+            return has_undo_begun_to_hold(survey, [plan.run, *plan.later])
+        return plan.goes_below_served_revision and not plan.leaves_quorum and not self.keep_revision
+
     def list_losses(self, seen: Observation[u.UndoPlan]) -> Losses | None:
         if seen.plan.agreed or seen.plan.written_since == 0:
             return None
         return compute_undo_losses(seen.survey, self.env.transport, seen.run)
 
     def confirm(self, seen: Observation[u.UndoPlan]) -> None:
-        leased = read_backup_leased_keys(seen.survey, self.env.transport, seen.run)
-        self.env.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses, leased=leased))
+        plan, leased = seen.plan, read_backup_leased_keys(seen.survey, self.env.transport, seen.run)
+        # An undo that has begun must be able to finish, and Patroni cannot have failed over without a write.
+        if leased is not None and (plan.agreed or (plan.written_since == 0 and not plan.has_served)):
+            leased = replace(leased, primaries=frozenset(), still_leading=frozenset())
+        self.shown_locks = leased
+        self.env.confirm(seen.survey, replace(plan, lost_objects=seen.losses, leased=leased))
 
     def refuse_changed_plan(self, agreed: Observation[u.UndoPlan], fresh: Observation[u.UndoPlan]) -> None:
         if not _is_same_undo_plan(agreed.plan, fresh.plan):
@@ -200,6 +223,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
                 _("the cluster changed while you reviewed the plan; nothing was changed"),
                 hint=_("run the same command again"),
             )
+        refuse_failover_since_prompt(self.shown_locks, fresh.survey, self.env.transport)
 
     def build_begin_record(self, seen: Observation[u.UndoPlan]) -> Mapping[str, Any]:
         return {"survivor": seen.plan.survivor, "plan": stages_document(seen.survey, seen.plan.stages)}
@@ -212,17 +236,21 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             outcomes += self.undo_later_run(survey, later, handle, before_raise=seen.plan.raises_revision)
             survey = take_survey(env.fleet, env.transport)
         if seen.plan.later:
-            survey, plan = self.plan_next_undo(survey, seen.run, may_raise=seen.plan.raises_revision)
+            survey, plan = self.plan_next_undo(
+                survey, seen.run, may_raise=seen.plan.raises_revision, holds=seen.plan.holds
+            )
         lowers_revision, notes = seen.plan.lowers_revision or plan.lowers_revision, []
         if plan.raises_revision:
             problem = self.raise_revision(survey, plan, handle, outcomes)
-            survey, plan = self.plan_next_undo(take_survey(env.fleet, env.transport), seen.run)
+            survey = take_survey(env.fleet, env.transport) if problem else self.survey_after_raise(survey, handle)
+            survey, plan = self.plan_next_undo(survey, seen.run)
             lowers_revision = bool(problem)
             notes += [_("the revision could not be raised: {problem}", problem=problem)] if problem else []
         driver = build_undo_driver(env, survey, handle)
         failed = driver.run_stages_despite_failures(plan.stages)
-        with _advise_restarts_on_error(is_needed=lowers_revision):
-            report = _verify_undo_and_report(env, plan, driver, failed)
+        with _add_advice_on_error(advise_on_revision(holds=plan.holds, is_lowered=lowers_revision)):
+            # Hosts that an earlier attempt has held no longer look as they did before the run.
+            report = _verify_undo_and_report(env, plan, driver, failed, only=plan.nodes if plan.holds else None)
         if seen.plan.changes_members and seen.plan.kind == RESTORE:
             release_marks_of_undone_restore(seen.survey, env.transport, env.events, seen.run)
         if seen.plan.changes_members:
@@ -231,6 +259,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             report,
             notes=(*report.notes, *notes),
             lowered_revision=lowers_revision,
+            holds=plan.holds,
             verification=self.verification,
             nodes=seen.plan.nodes,
             changed_members=seen.plan.changes_members,
@@ -238,6 +267,19 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             outcomes=(*outcomes, *report.outcomes),
             losses=seen.losses,
         )
+
+    def survey_after_raise(self, before: Survey, handle: RunHandle) -> Survey:
+        """Survey the hosts, and wait for them if none responds. Raises StoppedPartWay if they stay unreachable."""
+        fleet, transport = self.env.fleet, self.env.transport
+        survey = take_survey(fleet, transport)
+        # Waiting for only some of the hosts would keep the API servers of the others stopped.
+        if not any(node.is_accessible for node in survey.nodes):
+            reconnect = build_undo_driver(self.env, before, handle).reconnect_policy
+            hints = HostHints(awaited={node.name: reconnect for node in survey.nodes})
+            survey = take_survey(fleet, transport, cache=ReadCache(hints=hints))
+        if not any(node.is_accessible for node in survey.nodes):
+            raise _build_unfinished_raise_error(survey, _("start etcd's dependents, and close the undo"))
+        return survey
 
     def raise_revision(self, survey: Survey, plan: u.UndoPlan, handle: RunHandle, outcomes: list[StepResult]) -> str:
         """Run the plan up to and including its stage RAISE. Return why that has failed and left nothing behind, or ""."""
@@ -253,7 +295,9 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             env.fleet, env.transport, env.events, _refuse_prompt, sleep=env.sleep, clock=env.clock
         )
         try:
-            self.verification = raise_revision_for_undo(recovery, plan.run, handle, outcomes)
+            self.verification = raise_revision_for_undo(
+                recovery, plan.run, replace(handle, is_inner_run=True), outcomes
+            )
         except (Refused, Undetermined, InputError, StoppedPartWay, CheckFailed) as error:
             survey = take_survey(env.fleet, env.transport)
             raising = find_raising_run(survey, plan.run)
@@ -270,15 +314,10 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         """Return the error for a recovery that failed after clients could write. If they can, Kubernetes is started first."""
         dependents = [stage for stage in plan.stages if stage.name == StageName.DEPENDENTS and survey.healthy_nodes]
         build_undo_driver(self.env, survey, handle).run_stages_despite_failures(dependents)
-        message = _("the old data is back with a raised revision; still to do: {rest}", rest=error.problem)
-        away = {
-            node.name: Unreachable(node.name, u.why_unreachable(node))
-            for node in survey.nodes
-            if not node.is_accessible
-        }
+        stopped = _build_unfinished_raise_error(survey, error.problem)
         # The recovery's own advice would be `recover`, which refuses while this undo is open.
-        hint = _("remove the cause, then finish the undo: `fleetrecover undo {run}`", run=plan.run)
-        return StoppedPartWay(message, hint=hint).record_failures({**away, **error.failures})
+        stopped.hint = _("remove the cause, then finish the undo: `fleetrecover undo {run}`", run=plan.run)
+        return stopped.record_failures({**stopped.failures, **error.failures})
 
     def undo_later_run(
         self, survey: Survey, run: str, handle: RunHandle, *, before_raise: bool = False
@@ -290,16 +329,19 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         with open_run_journal(
             survey.fleet.cluster, run, self.command, {"survivor": plan.survivor}, self.stopped
         ) as journal:
-            driver = build_undo_driver(self.env, survey, handle)
+            driver = build_undo_driver(self.env, survey, replace(handle, is_inner_run=True))
             failed = driver.run_stages_despite_failures(u.suffix_stage_names_with_run(plan))
             report = _verify_undo_and_report(self.env, replace(plan, away={}), driver, failed, only=plan.nodes)
             journal.write("end", **self.build_end_record(report))
         return report.outcomes
 
-    def plan_next_undo(self, survey: Survey, run: str, *, may_raise: bool = False) -> tuple[Survey, u.UndoPlan]:
+    def plan_next_undo(
+        self, survey: Survey, run: str, *, may_raise: bool = False, holds: bool = False
+    ) -> tuple[Survey, u.UndoPlan]:
         """Plan the undo of one of several runs. Raises StoppedPartWay for a refusal, because nodes may have changed."""
         try:
-            survey, plan = _read_backups_and_plan_undo(self.env, survey, run, may_raise=may_raise)
+            survey, make_plan = _read_backups(self.env, survey, run)
+            plan = make_plan(may_raise=may_raise, holds=holds)
             _refuse_unknown_write_loss(replace(plan, agreed=True), self.accepted)
         except (Refused, Undetermined) as error:
             raise StoppedPartWay(
@@ -320,14 +362,31 @@ def _refuse_prompt(*__: object) -> None:
     raise Refused(_("an undo replaces no member"))
 
 
+def _build_unfinished_raise_error(survey: Survey, rest: str) -> StoppedPartWay:
+    error = StoppedPartWay(_("the old data is back with a raised revision; still to do: {rest}", rest=rest))
+    away = (node for node in survey.nodes if not node.is_accessible)
+    return error.record_failures({node.name: Unreachable(node.name, u.why_unreachable(node)) for node in away})
+
+
+def advise_on_revision(*, holds: bool, is_lowered: bool) -> Advice:
+    """Return what an undo leaves to do about the revision."""
+    if not holds:
+        return as_advice(restart_clients_advice() if is_lowered else None)
+    step = _(
+        "The old members stay stopped, with their restart policies disabled. To start them above the revision that "
+        "clients have seen, run `{recover}`",
+        recover=RECOVER,
+    )
+    return as_advice(step) + as_advice(_("Note: {note}", note=u.ABSENT_QUORUM) if is_lowered else None).postponed()
+
+
 @contextmanager
-def _advise_restarts_on_error(*, is_needed: bool) -> Iterator[None]:
-    """Add the restarts to the error of an undo that lacks a host. The other members may serve all the same."""
+def _add_advice_on_error(advice: Advice) -> Iterator[None]:
+    """Add advice to the error of an undo that lacks a host. The other members may serve all the same."""
     try:
         yield
     except (StoppedPartWay, CheckFailed) as error:
-        if is_needed:
-            error.next_steps += as_advice(restart_clients_advice()).postponed()
+        error.next_steps += advice.postponed()
         raise
 
 
@@ -350,10 +409,10 @@ def resolve_run_on_nodes(survey: Survey, run_name: str) -> str:
         ) from error
 
 
-def _read_backups_and_plan_undo(
-    env: UndoEnvironment, survey: Survey, run: str, later: Sequence[str] = (), *, may_raise: bool
-) -> tuple[Survey, u.UndoPlan]:
-    """Read the backups, and a restore's progress. Return the survey with them, and the plan of the undo."""
+def _read_backups(
+    env: UndoEnvironment, survey: Survey, run: str, later: Sequence[str] = ()
+) -> tuple[Survey, Callable[..., u.UndoPlan]]:
+    """Read the backups, and a restore's progress. Return the survey with them, and `make_undo_plan` for that survey."""
     for each in (*later, run):
         survey = probe_run_backups(survey, env.transport, each)
     nodes = {node.name: node for node in survey.nodes if node.is_accessible and node.run_dir(run) is not None}
@@ -373,7 +432,7 @@ def _read_backups_and_plan_undo(
                     _("{message}; nothing was changed", message=found.message), hint=_("run the same command again")
                 ) from found
             states[name] = found
-    return survey, u.make_undo_plan(survey, run, states, later_runs=later, may_raise=may_raise)
+    return survey, partial(u.make_undo_plan, survey, run, states, later_runs=later)
 
 
 def _refuse_unknown_write_loss(plan: u.UndoPlan, accepted_loss: AcceptedLoss) -> None:
@@ -424,7 +483,8 @@ def _is_same_undo_plan(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
     more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
     known = fresh.written_since is not None or agreed.written_since is None
     has_same_hosts = fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back)
-    is_same_kind = (fresh.changes_members, fresh.raises_revision) == (agreed.changes_members, agreed.raises_revision)
+    kind_of = attrgetter("changes_members", "raises_revision", "holds")
+    is_same_kind = kind_of(fresh) == kind_of(agreed)
     return has_same_hosts and is_same_kind and known and not more
 
 
@@ -443,7 +503,8 @@ def _build_already_undone_report(survey: Survey, plan: u.UndoPlan) -> UndoReport
             ),
             hint=reconnect_advice(survey, [survey.node(name) for name in plan.away]) + _hosts_gone_advice(plan.silent),
         )
-    return UndoReport(plan.run, "nothing", ())
+    holds = find_run_awaiting_raise(survey) == plan.run
+    return UndoReport(plan.run, "nothing", (), holds=holds, previous_run=find_previous_run(survey, plan.run))
 
 
 def _verify_undo_and_report(
@@ -465,7 +526,8 @@ def _verify_undo_and_report(
                 hosts=join_host_messages(away),
             ),
         ).record_failures({name: Unreachable(name, why) for name, why in plan.away.items()} | failed)
-    survey = take_survey(env.fleet, env.transport, logs=False)
+    # Only a full survey shows the units, and a held one has not recreated its container.
+    survey = take_survey(env.fleet, env.transport, logs=plan.holds)
     checked = replace(survey, nodes=tuple(node for node in survey.nodes if only is None or node.name in only))
     wrong = u.describe_undo_leftovers(checked, plan.run, plan.held_back) if plan.changes_members else []
     if wrong:
@@ -476,11 +538,6 @@ def _verify_undo_and_report(
             ),
             hint=_("see `fleetrecover survey`"),
         )
-    not_started = tuple(
-        _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
-        for (node, name), why in plan.held_back.items()
-    )
-    not_started += plan.lost_container_warnings
     return UndoReport(
         run=plan.run,
         outcome="undone",
@@ -488,7 +545,7 @@ def _verify_undo_and_report(
         bytes=0,
         written_since=plan.written_since,
         outcomes=tuple(driver.outcomes),
-        notes=not_started,
+        notes=(*plan.not_started_warnings, *plan.lost_container_warnings),
         changed_members=plan.changes_members,
         is_available=bool(survey.healthy_nodes),
     )
@@ -499,23 +556,33 @@ def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport, h
 
     Raises CheckFailed if there is no leader, although there was one before the run.
     """
-    timeout = limits.HEALTHY if plan.was_available else limits.UNDO_ELECTION
-    deadline = env.clock() + timeout
-    for __ in range(int(timeout / limits.POLL)):
-        survey = take_survey(env.fleet, env.transport, logs=False)
-        if survey.healthy_nodes:
-            kubernetes = await_and_check_kubernetes(env, survey, handle.kubelets)
-            return replace(report, is_available=True, kubernetes=kubernetes)
-        running = [node for node in survey.nodes if node.running_containers]
-        if (not plan.was_available and len(running) < quorum(len(survey.nodes))) or env.clock() > deadline:
-            break
-        env.sleep(limits.POLL)
-    if plan.was_available:
+    surveys: list[Survey] = []
+    if not wait_unless_interrupted(lambda: surveys.append(_await_leader(env, plan))):
+        return replace(report, is_available=report.is_available or None)
+    if surveys[0].healthy_nodes:
+        return replace(
+            report, is_available=True, kubernetes=await_and_check_kubernetes(env, surveys[0], handle.kubelets)
+        )
+    if plan.was_available and not plan.holds:
         raise CheckFailed(
             _("run {run} is undone, but the cluster has no quorum, although it had one before the run", run=plan.run),
             hint=_("`{diagnose}` shows what to do first", diagnose=Rerun(("diagnose",))),
         )
     return replace(report, is_available=False)
+
+
+def _await_leader(env: UndoEnvironment, plan: u.UndoPlan) -> Survey:
+    """Return the first survey with a leader, or the last one without."""
+    expects_leader = plan.was_available and not plan.holds
+    timeout = limits.HEALTHY if expects_leader else limits.UNDO_ELECTION
+    deadline = env.clock() + timeout
+    for __ in range(int(timeout / limits.POLL)):
+        survey = take_survey(env.fleet, env.transport, logs=False)
+        are_too_few = sum(bool(node.running_containers) for node in survey.nodes) < quorum(len(survey.nodes))
+        if survey.healthy_nodes or (are_too_few and not expects_leader) or env.clock() > deadline:
+            break
+        env.sleep(limits.POLL)
+    return survey
 
 
 def build_undo_driver(env: UndoEnvironment, survey: Survey, handle: RunHandle) -> Driver:

@@ -6,6 +6,7 @@ missing steps. Each recovery method documents and checks its own invariants.
 
 from dataclasses import replace
 
+from fleetrecover.cluster.bumps import find_run_awaiting_raise
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments
 from fleetrecover.cluster.histories import hide_data_of_hosts
@@ -97,6 +98,7 @@ def make_plan(
         survey, diagnosis, options, run=run, started=started, tool=tool, work_dir=work, link=link
     )
     if diagnosis.remedy is Remedy.RESET:  # it stops every member
+        ctx.was_available = known is None and bool(full_survey.healthy_nodes)
         for node in ctx.reachable_nodes:
             for script in wrapper_script_findings(survey, node):
                 raise _blocked_plan_error(survey, diagnosis, script)
@@ -225,7 +227,8 @@ def _remedy_stages(
             raise refusals[0]
         return method.stages(ctx)
     ctx.revision = decide_revision_change(ctx, None)
-    if ctx.revision is None and diagnosis.given_up and ctx.options.keep_revision:
+    may_lower_revision = diagnosis.given_up or (ctx.remedy is Remedy.START and find_run_awaiting_raise(ctx.survey))
+    if ctx.revision is None and may_lower_revision and ctx.options.keep_revision:
         ctx.revision = RevisionChange(RevisionAction.KEEP)
     if ctx.remedy is Remedy.START:
         latest = diagnosis.choice.survivor if diagnosis.choice is not None else None

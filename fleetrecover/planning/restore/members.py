@@ -255,10 +255,21 @@ def build_restore_record(
         "bump": bump,
         "available": bool(ctx.survey.healthy_nodes),
         "agreed": do_all_members_agree(ctx.survey, job.inputs),
+        "hashes": list_member_hashes(ctx.survey),
         **({"patched": True} if _needs_bump_by_patch(job, targets) else {}),
         "cluster": [[name, list(urls)] for name, urls in cluster],
         "hosts": [node.name for node in targets],
     }
+
+
+def list_member_hashes(survey: Survey) -> list[list[int]]:
+    """Return the id, the hash and the compact revision of each serving member whose hash is known."""
+    found = survey.hashes.found if survey.hashes is not None else {}
+    return [
+        [node.status.member_id, *hashed]
+        for node in survey.healthy_nodes
+        if node.status is not None and (hashed := found.get(node.name)) is not None
+    ]
 
 
 def do_all_members_agree(survey: Survey, inputs: RestoreInputs) -> bool:
@@ -286,6 +297,7 @@ def build_restored_cluster_record(job: RestoreJob, note: Mapping[str, Any]) -> R
         raised=int(note["bump"]),
         cluster=compute_cluster_id(members),
         members=tuple(sorted(members)),
+        old_hashes=tuple(map(tuple, note.get("hashes", []))),
     )
 
 

@@ -18,6 +18,7 @@ from shlex import quote
 from typing import Any
 
 from fleetrecover.cluster.interrupted import mark_run_withdrawn
+from fleetrecover.cluster.members import group_differing_members
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun, Run, can_undo, find_open_run, run_by_id
 from fleetrecover.cluster.supervisors import is_recreated_by_unit
@@ -34,7 +35,7 @@ from fleetrecover.planning.restore.inputs import (
     has_restore_moved_data,
     is_restore_binding,
 )
-from fleetrecover.planning.restore.members import do_all_members_agree
+from fleetrecover.planning.restore.members import do_all_members_agree, list_member_hashes
 from fleetrecover.planning.restore.preflight import (
     check_encryption_keys,
     require_compatible_snapshot,
@@ -124,6 +125,9 @@ def _withdraw_outdated_restore(survey: Survey, inputs: RestoreInputs) -> tuple[S
         raise _build_changed_name_refusal(run, note, inputs)
     # The undo trusts what the record says of the members, which may have changed in the weeks since.
     is_same_cluster_state = note.get("agreed", False) == do_all_members_agree(survey, inputs)
+    is_same_cluster_state &= group_differing_members(note.get("hashes", [])) == group_differing_members(
+        list_member_hashes(survey)
+    )
     if is_same_snapshot and is_same_cluster_state and _does_record_fit_hosts(survey, run, note, inputs.dead):
         return survey, inputs
     survey = mark_run_withdrawn(survey, run.id)

@@ -33,9 +33,11 @@ from fleetrecover.planning.kubelets import with_api_servers_to_end
 from fleetrecover.planning.stop_order import build_fence_target, choose_stop_grace_seconds, stop_leader_last_stages
 from fleetrecover.planning.undo.revision import (
     can_raise_revision,
+    could_others_form_quorum,
     find_raising_run,
+    has_run_served,
+    is_old_data_below_served_revision,
     with_raise_recorded,
-    would_lower_served_revision,
     would_serve_after_undo,
 )
 from fleetrecover.planning.undo.safety import (
@@ -47,7 +49,7 @@ from fleetrecover.planning.undo.safety import (
     refuse_partial_undo,
     refuse_undoing_repair,
 )
-from fleetrecover.planning.undo.start_order import StartOrder, decide_start_order
+from fleetrecover.planning.undo.start_order import StartOrder, decide_start_order, hold_all_members
 from fleetrecover.planning.units import Units, build_fence_targets
 from fleetrecover.runtime import recreates_container
 from fleetrecover.shell.paths import RunPaths
@@ -70,6 +72,15 @@ from fleetrecover.steps import (
     build_stage,
 )
 
+_HELD = _(
+    "the old members stay stopped, with their restart policies disabled, because their revision is below the one that "
+    "clients have seen"
+)
+ABSENT_QUORUM = _(
+    "the absent members can form a quorum by themselves, at the old revision. If they do, restart the API servers first, "
+    "then the kubelets and every other client that watches"
+)
+
 
 @dataclass(frozen=True)
 class UndoPlan:
@@ -84,7 +95,8 @@ class UndoPlan:
     - `serves_on`: only names are restored, and no etcd is stopped. `serving`: a member is healthy now.
     - `silent`: the hosts that do not respond at all, if another host has a WAL to recover from.
     - `hides`: the last copy of data that the undo would take out of use, and `instead` the alternative; empty if none.
-    - `blinds_watchers`: a restored cluster serves now, and a quorum would serve at a lower revision afterwards.
+    - `has_served`: clients have been served from the run's data. `leaves_quorum`: the old members would serve.
+    - `holds`: every member stays stopped, for a `recover` that raises the revision.
     - `later`: the runs that continued this one after a failure, latest first. They are undone before it.
     """
 
@@ -110,7 +122,10 @@ class UndoPlan:
     _: KW_ONLY
     leased: LeasedKeys | None = None  # set for the prompt only
     lowers_revision: bool = False  # the run had raised it
-    blinds_watchers: bool = False
+    has_served: bool = False
+    is_below_served: bool = False  # the old data's revision
+    leaves_quorum: bool = False
+    holds: bool = False
     was_available: bool | None = None  # whether a restore replaced a cluster that had quorum; None if not recorded
     lowers_term: bool = False  # the run had raised it
     later: tuple[str, ...] = ()
@@ -121,6 +136,25 @@ class UndoPlan:
     def discards_unknown_writes(self) -> bool:
         """Whether it discards an unknown number of writes, and that has not been accepted yet."""
         return self.written_since is None and bool(self.stages) and not self.agreed
+
+    @property
+    def goes_below_served_revision(self) -> bool:
+        """Whether the old data, started as it is, would be behind what clients have seen."""
+        return self.lowers_revision and self.has_served and self.is_below_served
+
+    @property
+    def blinds_watchers(self) -> bool:
+        """Whether a quorum would serve that data."""
+        return self.goes_below_served_revision and self.leaves_quorum
+
+    @property
+    def not_started_warnings(self) -> tuple[str, ...]:
+        """A message for each instance that has a reason of its own to stay stopped."""
+        return tuple(
+            _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
+            for (node, name), why in self.held_back.items()
+            if why
+        )
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -137,7 +171,9 @@ class UndoPlan:
     def client_warnings(self) -> tuple[str, ...]:
         """Which clients have to be restarted afterwards."""
         details = []
-        if self.lowers_revision and self.stages:
+        if self.lowers_revision and self.holds:
+            details.append(ABSENT_QUORUM)
+        elif self.lowers_revision and self.stages:
             details.append(
                 _(
                     "the revision goes back down, and watchers then miss writes without any error. Once the cluster is "
@@ -166,16 +202,12 @@ class UndoPlan:
     def host_warnings(self) -> tuple[str, ...]:
         """The hosts and containers that are not put back as they were."""
         details = [_("{node} is left out: {reason}", node=name, reason=why) for name, why in self.away.items()]
-        details += [
-            _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
-            for (node, name), why in self.held_back.items()
-        ]
-        return (*details, *self.lost_container_warnings)
+        return (*details, *self.not_started_warnings, *self.lost_container_warnings)
 
     @property
     def notes(self) -> tuple[str, ...]:
         """What the operator gains by confirming."""
-        notes = []
+        notes = [_HELD] if self.holds and self.stages else []
         if self.gains and self.stages:
             notes.append(
                 _(
@@ -254,7 +286,12 @@ def _put_data_back_stages(
 ) -> list[Stage | None]:
     stopping = [
         [
-            BeginUndo(n.name, *run_paths_and_data_dir(n, run)),
+            BeginUndo(
+                n.name,
+                *run_paths_and_data_dir(n, run),
+                holds=start_order.holds,
+                held_index=start_order.held_indexes.get(n.name),
+            ),
             *_block_units_steps(survey, n, run, start_order),
             *_stop_clients_steps(survey, n, run, nodes_to_undo, kind),
             *_stop_instances_steps(survey, n, run, start_order),
@@ -322,13 +359,16 @@ def make_undo_plan(
     *,
     later_runs: Sequence[str] = (),
     may_raise: bool = False,
+    holds: bool = False,
 ) -> UndoPlan:
     """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm.
 
     With `later_runs`, the plan is a preview of all their undos and this one, and describes the state after the last.
-    With `may_raise`, it can have the stage RAISE, which only the flow can run.
+    With `may_raise`, it can have the stage RAISE, which only the flow can run. With `holds`, it starts no member.
     """
-    plan = _plan_single_undo(survey, _simulate_undone_runs(survey, later_runs), run, states or {}, may_raise=may_raise)
+    plan = _plan_single_undo(
+        survey, _simulate_undone_runs(survey, later_runs), run, states or {}, may_raise=may_raise, holds=holds
+    )
     for position in reversed(range(len(later_runs))):
         before = _plan_single_undo(
             survey, _simulate_undone_runs(survey, later_runs[:position]), later_runs[position], {}
@@ -380,14 +420,22 @@ def _chain_undo_plans(before: UndoPlan, last: UndoPlan) -> UndoPlan:
         serves_on=before.serves_on and last.serves_on,
         hides=before.hides or last.hides,
         instead=before.instead or last.instead,
-        lowers_revision=(before.lowers_revision or last.lowers_revision) and not last.raises_revision,
+        has_served=before.has_served or last.has_served,
+        lowers_revision=last.lowers_revision
+        or (before.lowers_revision and not last.raises_revision and not last.holds),
         lowers_term=before.lowers_term or last.lowers_term,
         changes_members=before.changes_members or last.changes_members,
     )
 
 
 def _plan_single_undo(
-    now: Survey, survey: Survey, run: str, states: Mapping[str, RestoreState], *, may_raise: bool = False
+    now: Survey,
+    survey: Survey,
+    run: str,
+    states: Mapping[str, RestoreState],
+    *,
+    may_raise: bool = False,
+    holds: bool = False,
 ) -> UndoPlan:
     """Plan the undo of one run. It starts from `survey`, and its losses are measured against `now`."""
     kept = {node.name: run_dir for node in survey.nodes if (run_dir := node.run_dir(run)) is not None}
@@ -401,6 +449,8 @@ def _plan_single_undo(
     # If the run only renamed instances, etcd keeps running and the start order does not matter.
     names = run_by_id(survey, run).only_restores_names
     start_order = StartOrder() if names else decide_start_order(survey, run, nodes_to_undo)
+    if holds:
+        start_order = hold_all_members(survey, run, nodes_to_undo, start_order)
     stages = _build_undo_stages(survey, run, kind, nodes_to_undo, start_order)
     blocker = foreseen_refusal_finding(survey, [step for stage in stages if stage for step in stage.steps])
     if blocker is not None:
@@ -433,7 +483,11 @@ def _plan_single_undo(
         silent=unresponsive_hosts(survey),
         hides=hides,
         instead=instead,
+        has_served=has_run_served(now, run, change.revisions),
+        is_below_served=is_old_data_below_served_revision(now, run),
     )
+    if holds:
+        return replace(plan, holds=True, lowers_revision=could_others_form_quorum(survey, run, start_order))
     # Without a bump, the revision still goes down by the writes since the run.
     if plan.written_since != 0:
         plan = replace(plan, lowers_revision=True)
@@ -442,7 +496,7 @@ def _plan_single_undo(
     # A raise rebuilds every member from one, so it would spread that member's faults and start members that were down.
     did_members_agree = any(note.get("agreed") for note in installed)
     if not may_raise or not did_members_agree or not can_raise_revision(survey, run):
-        return replace(plan, blinds_watchers=would_lower_served_revision(now, run))
+        return replace(plan, leaves_quorum=True)
     stages = [
         *_put_data_back_stages(survey, run, kind, nodes_to_undo, start_order),
         _raise_stage(run, nodes_to_undo),
@@ -632,14 +686,16 @@ def _unblock_units_stages(
     A unit that kept running throughout is released without a restart.
     """
     units, stages = _build_unit_planner(survey, run), []
-    for node in sorted(nodes_to_undo, key=lambda node: node.name != start_order.first):
+    for node in sorted(
+        nodes_to_undo, key=lambda node: (not start_order.leads(node.name), node.name != start_order.first)
+    ):
         run_dir = node.run_dir(run)
         moved = run_dir is not None and has_data_for_undo_to_move(node, run_dir)
         ended = moved or bool(_why_containers_stay_stopped(node, run, start_order))
         runs = not ended and any(unit.active for unit, __ in units_starting_etcd(survey, node).values())
         if runs or node.name not in start_order.not_these:
             held = frozenset({node.name} if moved else ())
-            lane = units.plan_unblock(node, waits=node.name == start_order.first, held=held)
+            lane = units.plan_unblock(node, waits=start_order.leads(node.name), held=held)
             stages.append(
                 build_stage(
                     f"{StageName.RELEASE}-{node.name}", _("Unblock the units on {node}", node=node.name), [lane]
@@ -777,7 +833,7 @@ def _restore_containers_lanes(
     rest: list[list[Step]] = []
     for node in nodes_to_undo:
         steps = _restore_containers_steps(survey, node, run, start_order)
-        waits = start_order.first not in (None, node.name) and any(step.start for step in steps)
+        waits = start_order.first is not None and not start_order.leads(node.name) and any(step.start for step in steps)
         (rest if waits else first).append(list(steps))
     return first, rest
 
@@ -804,7 +860,7 @@ def _restore_containers_steps(
         ran = c.id in run_dir.ran and name not in held and name not in by_unit
         policy = "no" if name in held else run_dir.policies.get(c.id, "no")
         if moved or not _is_container_restored(node, c, policy, runs=c.is_running if name in by_unit else ran):
-            wait = ran and node.name == start_order.first
+            wait = ran and start_order.leads(node.name)
             steps.append(
                 PutContainerBack(
                     node.name, paths, data, container_id=c.id, name=name, restart_policy=policy, start=ran, wait=wait
@@ -814,7 +870,7 @@ def _restore_containers_steps(
         name = run_dir.names[old]
         ran = old in run_dir.ran and name not in held
         policy = "no" if name in held else run_dir.policies.get(old, "no")
-        wait = ran and node.name == start_order.first
+        wait = ran and start_order.leads(node.name)
         steps.append(
             PutContainerBack(
                 node.name, paths, data, container_id=c.id, name=name, restart_policy=policy, start=ran, wait=wait
@@ -833,7 +889,10 @@ def _why_containers_stay_stopped(node: NodeFacts, run: str, start_order: StartOr
     there = {run_dir.names.get(c.id) for c in node.containers} | {
         run_dir.names[old] for old in _find_replacement_containers(node, run_dir)
     }
-    return {name: why for cid, name in run_dir.names.items() if cid in run_dir.ran and name in there}
+    # A restart policy would start a container at the next boot, even if that was stopped before the run.
+    starting = {cid for cid, policy in run_dir.policies.items() if start_order.holds and policy not in ("no", "")}
+    reasons = dict.fromkeys(starting, "") | dict.fromkeys(run_dir.ran, why)
+    return {name: reasons[cid] for cid, name in run_dir.names.items() if cid in reasons and name in there}
 
 
 def _start_stopped_dependents_steps(survey: Survey, node: NodeFacts, run: str) -> list[Step]:

@@ -3,19 +3,23 @@
 Clients that watch keys resume at the last revision that they saw. If the cluster comes back below it, they miss every
 write until it has caught up, and get no error. The undo of a restore therefore hands the old data to a recovery of its own,
 which raises the revision on a copy, and keeps the old data as its backup. That recovery rebuilds all members from one, so
-the restore must have recorded that they agreed. Any other undo starts the old data, and says which clients to restart.
-If that would lower the revision of a restored cluster that serves, it needs `--keep-revision`.
+the restore must have recorded that they agreed.
+
+Any other undo of a run that has served at a higher revision is refused if the old members would have a quorum. If they
+would not, it holds them: they stay stopped, and the next `recover` raises the revision. With `--keep-revision` it starts
+the old data, and says which clients to restart.
 """
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from fleetrecover.cluster.bumps import highest_served_revision
 from fleetrecover.cluster.lineage import is_original_data, list_run_backups
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import Run, RunState, list_runs, run_by_id
 from fleetrecover.cluster.supervisors import units_starting_etcd
-from fleetrecover.facts import RESTORE, NodeFacts, Survey
+from fleetrecover.facts import RESET, RESTORE, NodeFacts, Survey
 from fleetrecover.planning.undo.start_order import StartOrder
 from fleetrecover.steps import BeginUndo, Stage, Step
 
@@ -41,11 +45,24 @@ def would_serve_after_undo(
     started = [
         node for node in nodes_to_undo if _ran_before(survey, node, run) and node.name not in start_order.not_these
     ]
-    others = [node for node in survey.nodes if node.run_dir(run) is None and node.has_member_data]
-    returned = [node for node in others if node.running_containers]
-    # The members that ran before had no quorum then, unless the run was a restore onto an available cluster.
-    may_have_quorum = bool(returned) or (run_by_id(survey, run).kind == RESTORE and was_available is not False)
+    returned = [node for node in _list_members_outside_run(survey, run) if node.active_containers]
+    undone = run_by_id(survey, run)
+    if undone.kind != RESTORE:
+        was_available = any(manifest.was_available for manifest in undone.manifests)
+    # Members that had no quorum before the run get none by themselves.
+    may_have_quorum = bool(returned) or was_available is not False
     return may_have_quorum and len(started) + len(returned) >= quorum(start_order.voters or len(survey.nodes))
+
+
+def could_others_form_quorum(survey: Survey, run: str, start_order: StartOrder) -> bool:
+    """Return whether the voters that an undo cannot hold are a quorum: absent ones, and those outside the run."""
+    voters = start_order.voters or len(survey.nodes)
+    absent = sum(not node.is_accessible for node in survey.nodes) + max(0, voters - len(survey.nodes))
+    return absent + len(_list_members_outside_run(survey, run)) >= quorum(voters)
+
+
+def _list_members_outside_run(survey: Survey, run: str) -> list[NodeFacts]:
+    return [node for node in survey.nodes if node.is_accessible and node.run_dir(run) is None and node.has_member_data]
 
 
 def _ran_before(survey: Survey, node: NodeFacts, run: str) -> bool:
@@ -54,13 +71,24 @@ def _ran_before(survey: Survey, node: NodeFacts, run: str) -> bool:
     return by_unit or (run_dir is not None and bool(run_dir.ran))
 
 
-def would_lower_served_revision(survey: Survey, run: str) -> bool:
-    """Return whether the run is a finished restore, and its cluster serves above the revision of every readable backup."""
-    restore = run_by_id(survey, run)
-    if restore.kind != RESTORE or restore.state is not RunState.FINISHED or not survey.healthy_statuses:
+def has_run_served(survey: Survey, run: str, written_since: int | None) -> bool:
+    """Return whether clients are known to have been served from the data of a restore or a rebuild."""
+    found = run_by_id(survey, run)
+    if found.kind not in (RESET, RESTORE):
         return False
+    is_serving = any(node.is_healthy and has_data_for_undo_to_move(node, run_dir) for node, run_dir in found.dirs)
+    return is_serving or bool(written_since) or any(each.finished or each.reopened for __, each in found.dirs)
+
+
+def is_old_data_below_served_revision(survey: Survey, run: str) -> bool:
+    """Return whether every readable backup of the run is below a revision that clients may have seen."""
     old = [data.revision or 0 for __, data in list_run_backups(survey, run) if is_original_data(data)]
-    return max(old, default=0) < max(status.revision for status in survey.healthy_statuses)
+    return max(old, default=0) < highest_served_revision(survey)
+
+
+def has_undo_begun_to_hold(survey: Survey, runs: Iterable[str]) -> bool:
+    """Return whether an undo of these runs has chosen to leave the members stopped. It keeps to that choice."""
+    return any(run_dir.undo_holds for run in runs for __, run_dir in run_by_id(survey, run).dirs)
 
 
 def may_plan_raise(survey: Survey, run: str, later_runs: Sequence[str]) -> bool:

@@ -3,7 +3,6 @@
 Zero and unknown are different values: if the survivor or its proof cannot be read, the writes since the run are None.
 """
 
-import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
@@ -13,25 +12,19 @@ from fleetrecover.cluster.lineage import (
     UndoChange,
     compare_backups_with_cluster,
     has_cluster_lost_backed_up_data,
-    is_original_data,
-    list_run_backups,
 )
-from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import find_open_run, run_by_id
-from fleetrecover.diagnosis.advice import restore_own_database_advice
 from fleetrecover.diagnosis.data_advice import lost_survivor_advice
 from fleetrecover.diagnosis.rules.instances import auto_remove_findings
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, RESTORE, KeptData, NodeFacts, RunDir, Survey
-from fleetrecover.language import _, join_text, ngettext
+from fleetrecover.facts import RESEED, NodeFacts, RunDir, Survey
+from fleetrecover.language import _, ngettext
+from fleetrecover.next_steps import NextStep, as_advice
+from fleetrecover.planning.undo.backups import restore_backup_advice
 from fleetrecover.shell.restore import RestoreState
-
-_NO_AGREED_BACKUP = _(
-    "no backup is known to have every write of the old cluster. `fleetrecover snapshot list` shows what else can be restored"
-)
 
 
 def describe_last_copy_risk(survey: Survey, run: str) -> tuple[str, str]:
@@ -78,75 +71,12 @@ def refuse_if_later_run_exists(survey: Survey, run: str) -> None:
     except Refused as refused:
         raise Refused(
             _("{after}, and cannot be undone: {message}", after=after, message=refused.message),
-            hint=_restore_run_backup_advice(survey, run),
+            hint=restore_backup_advice(survey, run, are_all_seen=not list_unread_hosts(survey)),
         ) from refused
     raise Refused(
         _("{message}; nothing was changed", message=after),
         hint=_("undo the later run first: fleetrecover undo {last}", last=last),
     )
-
-
-def _restore_run_backup_advice(survey: Survey, run: str) -> str:
-    """Return the hint on how to go back to a run's backup by restoring it as a snapshot."""
-    if run_by_id(survey, run).kind == RESTORE:
-        # A host that cannot be read may have a backup that disagrees.
-        are_all_seen = not list_unread_hosts(survey)
-        return _restore_agreed_backup_advice(survey, run, are_all_seen=are_all_seen) or _NO_AGREED_BACKUP
-    kept = [(node, run_dir) for node in survey.nodes if (run_dir := node.run_dir(run)) is not None and run_dir.original]
-    best = next(
-        ((n, k) for n, k in kept if k.manifest is not None and k.manifest.survivor == n.name), next(iter(kept), None)
-    )
-    if best is None:
-        return _("`fleetrecover verify` checks the cluster")
-    line = restore_own_database_advice(best[0], "--replace-living", where=posixpath.join(best[1].path, "original"))
-    return _(
-        "`fleetrecover verify` checks the cluster. To return every member to the data that {best} had before that "
-        "run, and lose all later writes: {line}",
-        best=best[0].name,
-        line=line,
-    )
-
-
-def _restore_agreed_backup_advice(survey: Survey, run: str, *, are_all_seen: bool = False) -> str:
-    """Return the hint on how to restore the data from before a restore as a snapshot; empty if no backup is fit for that."""
-    originals = [(node, data) for node, data in list_run_backups(survey, run) if is_original_data(data)]
-    for node, data in originals:
-        if _is_backup_agreed(data, [each for __, each in originals], are_all_seen=are_all_seen):
-            return _(
-                "to go back to the old data with a raised revision, and lose the writes since the restore: {command}",
-                command=restore_own_database_advice(node, "--replace-living", where=data.part),
-            )
-    return ""
-
-
-def _is_backup_agreed(backup: KeptData, originals: Sequence[KeptData], *, are_all_seen: bool) -> bool:
-    """Return whether a majority of the old voters agrees with this backup, and no backup is ahead of its database.
-
-    If `are_all_seen`, it is also enough that all backups agree: fewer than a majority may have survived until the restore.
-    """
-    if backup.problem or backup.revision is None or not backup.voters:
-        return False
-    if any((other.revision or 0) > backup.revision for other in originals):
-        return False
-    peers = [other for other in originals if other.cluster_id == backup.cluster_id]
-    # A restore takes only the database, so a write that is only in a WAL would be lost.
-    if backup.applied is not None and any((other.written or 0) > backup.applied for other in peers):
-        return False
-    agreeing = {other.member_id for other in peers if _are_revisions_in_step(backup, other)} & backup.voters
-    return len(agreeing) >= quorum(len(backup.voters)) or (are_all_seen and len(agreeing) == len(originals))
-
-
-def _are_revisions_in_step(backup: KeptData, other: KeptData) -> bool:
-    """Return whether the two have the same revision, or `other` lacks one for each entry that it has not applied.
-
-    Members stop at different moments. One that has skipped or repeated a write is out of step with the others.
-    """
-    if backup.revision is None or other.revision is None:
-        return False
-    if backup.written is None or other.written is None:
-        return backup.revision == other.revision
-    applied = other.written if other.applied is None else min(other.written, other.applied)
-    return backup.revision - other.revision in (0, backup.written - applied)
 
 
 def refuse_missing_restore_backup(survey: Survey, run: str) -> None:
@@ -167,9 +97,7 @@ def refuse_missing_restore_backup(survey: Survey, run: str) -> None:
             run=run,
             hosts=", ".join(lacking),
         )
-        raise Refused.with_nothing_changed(
-            problem, hint=_restore_agreed_backup_advice(survey, run) or _NO_AGREED_BACKUP
-        )
+        raise Refused.with_nothing_changed(problem, hint=restore_backup_advice(survey, run))
 
 
 def build_lower_revision_refusal(survey: Survey, run: str, anyway: Rerun) -> Refused:
@@ -177,9 +105,9 @@ def build_lower_revision_refusal(survey: Survey, run: str, anyway: Rerun) -> Ref
     problem = _(
         "the undo of run {run} would lower the revision, and watchers would then miss writes without any error", run=run
     )
-    override = _("to undo the run anyway, and then restart every client that watches: `{command}`", command=anyway)
-    ways = [_restore_agreed_backup_advice(survey, run), override]
-    return Refused.with_nothing_changed(problem, hint=join_text(_("; or, "), filter(None, ways)))
+    override = _("Or undo the run anyway, and then restart every client that watches: `{command}`", command=anyway)
+    hint = as_advice(restore_backup_advice(survey, run), NextStep(override, is_alternative=True))
+    return Refused.with_nothing_changed(problem, hint=hint)
 
 
 def refuse_partial_undo(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts]) -> None:
@@ -207,7 +135,7 @@ def refuse_partial_undo(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFa
                 run=run,
                 old=old,
             ),
-            hint=_restore_run_backup_advice(survey, run),
+            hint=restore_backup_advice(survey, run),
         )
 
 

@@ -5,21 +5,32 @@ from dataclasses import KW_ONLY, dataclass, field
 
 from fleetrecover.cluster.instances import instance_noun_for
 from fleetrecover.cluster.lineage import is_original_data
-from fleetrecover.cluster.members import quorum
+from fleetrecover.cluster.members import group_differing_members, quorum
 from fleetrecover.cluster.replica import EMPTY_REVISION, By, Replica, compare_replicas
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
+from fleetrecover.cluster.runs import Run, run_by_id
 from fleetrecover.facts import KeptData, NodeFacts, Survey
 from fleetrecover.language import _
 
 
 @dataclass(frozen=True)
 class StartOrder:
-    """The host to start first, if the order matters, and why the hosts in `not_these` are not started."""
+    """The host to start first, if the order matters, and why the hosts in `not_these` are not started.
+
+    The hosts in `last` start after all others. With `holds`, every member stays stopped, most without a reason of their own.
+    """
 
     first: str | None = None
     not_these: Mapping[str, str] = field(default_factory=dict)
     _: KW_ONLY
     voters: int = field(default=0, compare=False)  # in the data of `first`; 0 if unknown
+    last: frozenset[str] = frozenset()
+    holds: bool = False
+    held_indexes: Mapping[str, int | None] = field(default_factory=dict)  # `RunDir.held_index`, by host
+
+    def leads(self, host: str) -> bool:
+        """Return whether other members wait for this one's start."""
+        return host not in self.last if self.last else host == self.first
 
 
 def decide_start_order(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts]) -> StartOrder:
@@ -37,7 +48,32 @@ def decide_start_order(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFac
         reason = _reason_against_start(node.name, ranking)
         if reason is not None:
             stopped[node.name] = reason
-    return StartOrder(ranking.best, stopped, voters=len(ranking.readable[ranking.best].voters))
+    # A starting member exits if a running peer's hash differs, so one that differed would keep the others from starting.
+    agreeing = find_agreeing_old_members(run_by_id(survey, run), ranking.readable[ranking.best].voters)
+    last = frozenset(name for name, disk in ranking.readable.items() if agreeing and disk.member_id not in agreeing)
+    return StartOrder(ranking.best, stopped, voters=len(ranking.readable[ranking.best].voters), last=last)
+
+
+def hold_all_members(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts], order: StartOrder) -> StartOrder:
+    """Return the order in which no member starts."""
+    disks = {node.name: _data_after_undo(node, run) for node in nodes_to_undo}
+    # An empty member's disk may yet be exchanged for the real one, whose longer WAL would not show a quorum.
+    indexes = {name: disk.index for name, disk in disks.items() if disk and Replica.from_backup(disk).has_revisions}
+    reasons = {name: order.not_these.get(name, "") for name in disks}
+    return StartOrder(None, reasons, voters=order.voters, holds=True, held_indexes=indexes)
+
+
+def find_agreeing_old_members(restore: Run, voters: Collection[int]) -> frozenset[int] | None:
+    """Return the majority with one hash, if the members' contents differed when the restore began; else None.
+
+    It is empty if no hash had a majority.
+    """
+    hashes = next((each.restored.old_hashes for each in restore.manifests if each.restored is not None), ())
+    groups = group_differing_members(hashes)
+    if not groups:
+        return None
+    largest = max(groups, key=len)
+    return frozenset(largest if len(largest) >= quorum(len(voters) or len(hashes)) else ())
 
 
 @dataclass(frozen=True)

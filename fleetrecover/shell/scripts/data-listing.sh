@@ -228,8 +228,9 @@ for root in "$r.fleetrecover" "$r/.fleetrecover" "$spare"; do
       if [ -e "$k/$part" ]; then echo "part=$part"; fi
     done
     if [ -s "$k/undoing" ]; then
-      read -r choice <"$k/undoing" || true
-      case $choice in raise|keep) echo "part=undo-$choice" ;; esac
+      read -r choice index <"$k/undoing" || true
+      case $choice in raise|keep|hold) echo "part=undo-$choice" ;; esac
+      case $index in "" | *[!0-9]*) ;; *) echo "held=$index" ;; esac
     fi
     # a run that did not see the disk does not know that it had no data
     if [ -e "$k/no-data" ] && [ "$root" != "$spare" ]; then echo part=no-data; fi
