@@ -24,7 +24,6 @@ from fleetrecover.cluster.placement import find_misplaced_members
 from fleetrecover.cluster.removed_members import find_split_brain_sides, runs_or_autostarts_etcd
 from fleetrecover.cluster.runs import find_open_run, is_left_by_idle_restore
 from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
-from fleetrecover.cluster.symptoms import CORRUPT, raised_alarm_kinds
 from fleetrecover.diagnosis.advice import alarm_advice, describe_missing_permission, format_ssh_line, format_ssh_lines
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.result import Diagnosis
@@ -376,8 +375,7 @@ def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
         having = {found: name for name, found in reversed(list(hashes.found.items())) if found is not None}
         source = next(iter(having.values())) if hashes.behind and len(having) == 1 else "NAME"
         restore = save_and_restore_advice(survey, serves=True, source=source)
-        has_alarm = CORRUPT in raised_alarm_kinds(survey.healthy_nodes)
-        if would_new_member_replay_wal(survey.healthy_nodes) and not has_alarm:  # `--survivor` would be refused
+        if would_new_member_replay_wal(survey.healthy_nodes):  # `--survivor` would be refused
             return restore
         return render_advice(
             "{restore}. To keep another member's content instead: `{choose}`",

@@ -54,11 +54,12 @@ def test_a_survivor_whose_database_no_new_member_would_get_is_refused(fleet):
     miss_a_write(lab, "etcd3")
     lab.client().put("/own", "first")
     update_through(lab, "etcd3", "/own")
+    request(lab, "etcd3", "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1})
     refused = tool.run("recover", "--survivor", "etcd3", "--yes", lab.name)
     assert refused.code == 20 and "nothing was changed" in words(refused), words(refused)
     save, restore = (shlex.split(line)[1:] for line in commands_in(refused.err))
     assert tool.run(*save).code == 0
-    assert tool.run(*restore, "--yes", lab.name).code == 0
+    assert tool.run(*restore, "--yes", lab.name).code == 0  # the snapshot has the alarm too
     assert_whole(lab, tool, {"/own": "through etcd3"})
 
 

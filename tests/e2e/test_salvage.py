@@ -159,6 +159,12 @@ def test_a_wal_that_is_deleted_under_etcd_is_named_and_its_database_restored(fle
     assert_whole(lab, tool, acknowledged)
 
 
+def give_raft_snapshot(lab, tool):
+    """A restore writes one. A new member then gets the leader's database, and not its WAL."""
+    assert tool.run("snapshot", "save", "first").code == 0
+    assert tool.run("snapshot", "restore", "first", "--replace-living", "--yes", lab.name).code == 0
+
+
 def raise_the_alarm(lab):
     lab.wait_healthy()
     link = lab.client().connect("etcd2")
@@ -167,25 +173,22 @@ def raise_the_alarm(lab):
 
 
 @pytest.mark.slow
-def test_under_the_alarm_a_survivor_that_contradicts_its_own_wal_fails_the_final_check(fleet):
-    """This cluster has no Raft snapshot yet, so the new members replay the WAL and get the write that the survivor lacks."""
+def test_under_the_alarm_a_survivor_that_lacks_a_write_is_named_as_lowering_the_revision(fleet):
     lab, tool = fleet(3, "3.4.23")
-    acknowledged = lab.client().fill("/same/", 100)
+    give_raft_snapshot(lab, tool)
+    lab.client().fill("/same/", 100)
     lab.client().put("/last", "write")
     lab.shell("etcd2", "docker stop etcd")
     last_leaf_short(lab.host("etcd2").path(MEMBER), None)
     lab.shell("etcd2", "docker start etcd")
     raise_the_alarm(lab)
     assert "The revision goes down" in " ".join(tool.run("recover", "--survivor", "etcd2").err.split())
-    killed(lab, Point("RemoveMember", "etcd2", "member-remove"), "recover", "--survivor", "etcd2")
-    done = tool.run("recover", "--survivor", "etcd2", "--yes", lab.name, "--json")
-    assert done.code == 22 and "etcd2 lacks revision" in done.document["error"], done.err
-    assert lab.client().verify(acknowledged, "etcd1").is_intact
 
 
 @pytest.mark.slow
 def test_under_the_alarm_three_contents_are_settled_by_the_survivor(fleet, tmp_path):
     lab, tool = fleet(3, "3.5.30")
+    give_raft_snapshot(lab, tool)
     acknowledged = lab.client().fill("/same/", 100)
     lab.client().put("/odd", "as-it-was-written")
     for name in ("etcd1", "etcd3"):

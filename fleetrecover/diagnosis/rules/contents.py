@@ -14,7 +14,7 @@ from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.symptoms import has_failed_corruption_check
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.rules.damage import CONTENTS_DIFFER, has_corrupt_alarm
+from fleetrecover.diagnosis.rules.damage import CONTENTS_DIFFER
 from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor
 from fleetrecover.etcd.integrity import compaction_floor
 from fleetrecover.etcd.log import compare_logs
@@ -216,8 +216,6 @@ def survivor_without_raft_snapshot_finding(survey: Survey, survivor: str | None)
         return None
     if _is_quorum(survey, survey.same_content | _hosts_equal_to(survey, survivor)):
         return None
-    if has_corrupt_alarm(survey):
-        return None  # a snapshot would have the alarm too, so its restore fails its final check
     if not would_new_member_replay_wal(map(survey.node, survey.same_content)):
         return None
     return _DATABASE_WOULD_NOT_SPREAD.build_finding(

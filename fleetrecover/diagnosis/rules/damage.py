@@ -7,6 +7,7 @@ from fleetrecover.cluster.members import live_members, member_id_of, voting_memb
 from fleetrecover.cluster.removed_members import find_split_brain_sides
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.advice import recover_command_for_content
+from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice
 from fleetrecover.diagnosis.verification import (
@@ -191,8 +192,11 @@ def undecided_content_finding(survey: Survey) -> Finding | None:
         else Message("{node} is at revision {revision}", node=node.name, revision=status.revision)
         for node, status in zip(survey.healthy_nodes, survey.healthy_statuses, strict=True)
     ]
-    choose = recover_command_with_survivor("NAME")
-    return CONTENTS_DIFFER.build_finding(None, hashes=join_text(", ", hashes), choose=choose) if known else None
+    if not known:
+        return None
+    choose, restore = recover_command_with_survivor("NAME"), save_and_restore_advice(survey, serves=True, source="NAME")
+    advice = restore if would_new_member_replay_wal(survey.healthy_nodes) else None
+    return CONTENTS_DIFFER.build_finding(None, hashes=join_text(", ", hashes), choose=choose, advice=advice)
 
 
 def damaged_member_findings(survey: Survey) -> Iterator[Finding]:

@@ -71,6 +71,7 @@ from fleetrecover.planning.failed_hosts import (
     voter_hosts_of,
 )
 from fleetrecover.planning.left_out import second_cluster_warning
+from fleetrecover.planning.restore.alarms import disarm_restored_alarm_stage
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.units import TOUCHING
 from fleetrecover.records.results import RunResult, StepResult
@@ -498,8 +499,15 @@ class RestoreRun:
                 return self.verify_with_retries(plan, trial)
             return None
 
+        def verify() -> tuple[Survey, Verification]:
+            survey, verification = verify_cluster(self.env.fleet, transport, build_expectation)
+            disarming = disarm_restored_alarm_stage(survey, verification, build_expectation(survey).hosts, plan.run)
+            if disarming is None:
+                return survey, verification
+            self.build_driver(survey).run_stage(disarming)
+            return verify_cluster(self.env.fleet, transport, build_expectation)
+
         transport = self._remove_left_out_members(plan)
-        verify = partial(verify_cluster, self.env.fleet, transport, build_expectation)
         return verify_until_settled(verify, await_members, self.env.sleep)
 
     def _await_or_leave_out_members(self, latest_survey: Survey, plan: RestorePlan) -> bool:

@@ -8,7 +8,7 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import trusts_other_ca
 from fleetrecover.cluster.placement import closed_ports_between
 from fleetrecover.cluster.run_data import has_run_changed_member
-from fleetrecover.cluster.symptoms import DEFAULT_QUOTA
+from fleetrecover.cluster.symptoms import CORRUPT, DEFAULT_QUOTA, raised_alarm_kinds
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import compute_cluster_id, compute_member_id
@@ -335,6 +335,8 @@ def add_operator_notes(
     gone = [member.label for member in ctx.members if member.host not in {node.name for node in targets}]
     if gone and not job.note:
         ctx.notes.append(_("{removed} will no longer be a member", removed=", ".join(gone)))
+    if CORRUPT in raised_alarm_kinds(ctx.survey.nodes):
+        ctx.notes.append(_("if the snapshot has the alarm CORRUPT too, it is disarmed once the members' hashes match"))
     were = {member.name for member in job.inputs.chosen.members}
     # A member that joined after the cluster was founded may have no name in the database, so the names prove nothing.
     if were and "" not in were and were != members:

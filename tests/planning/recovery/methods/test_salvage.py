@@ -120,13 +120,15 @@ def test_members_that_accept_no_client_do_not_block(kind, blocked):
 # --- the alarm CORRUPT ---
 
 
-def under_the_alarm(*hashes, survivor=None):
+def under_the_alarm(*hashes, survivor=None, raft_snapshot=1):
     fleet = FakeFleet.broken(3, version="3.5.16")
     fleet.live = [replace(each, name=f"n{each.id}") for each in members(1, 2, 3)]
     for node in fleet.nodes:
         node.container = replace(node.container, state="running")
     survey = fleet.survey()
-    survey = replace(survey, nodes=tuple(replace(node, alarms=("CORRUPT 0",)) for node in survey.nodes))
+    for node in survey.nodes:
+        log = replace(node.log, snapshot=replace(node.log.snapshot, index=raft_snapshot))
+        survey = with_node(survey, node.name, alarms=("CORRUPT 0",), log=log)
     return mark_hash_outliers(survey, Hashes(30, dict(zip(("n1", "n2", "n3"), hashes, strict=True))), survivor)
 
 
@@ -163,24 +165,17 @@ def test_members_that_differ_from_the_survivor_vote_until_they_are_removed(other
     )
 
 
-def without_the_alarm(*hashes, raft_snapshot):
-    survey = under_the_alarm(*hashes, survivor="n3")
-    for node in survey.nodes:
-        log = replace(node.log, snapshot=replace(node.log.snapshot, index=raft_snapshot))
-        survey = with_node(survey, node.name, alarms=(), log=log)
-    return survey
-
-
-def test_without_a_raft_snapshot_a_survivor_against_the_majority_is_refused():
+@pytest.mark.parametrize(("survivor", "source"), [("n3", "n3"), (None, "NAME")])
+def test_without_a_raft_snapshot_a_restore_is_advised_in_place_of_a_survivor(survivor, source):
+    survey = under_the_alarm((9, -1), (7, -1), (5, -1), survivor=survivor, raft_snapshot=0)
     with pytest.raises(Refused) as refusal:
-        plan_of(without_the_alarm((9, -1), (9, -1), (5, -1), raft_snapshot=0), survivor="n3")
-    assert "--from n3" in refusal.value.hint
+        plan_of(survey, survivor=survivor)
+    assert f"--from {source}" in refusal.value.hint and "--survivor" not in refusal.value.hint
 
 
-@pytest.mark.parametrize(("second", "raft_snapshot"), [((5, -1), 0), ((9, -1), 1)])
-def test_a_survivor_of_the_majority_or_with_a_raft_snapshot_is_accepted(second, raft_snapshot):
-    survey = without_the_alarm((9, -1), second, (5, -1), raft_snapshot=raft_snapshot)
-    assert "n1" in plan_of(survey, survivor="n3").joins
+def test_without_a_raft_snapshot_a_survivor_of_the_majority_is_accepted():
+    survey = under_the_alarm((9, -1), (5, -1), (5, -1), survivor="n3", raft_snapshot=0)
+    assert plan_of(survey, survivor="n3").joins == ("n1",)
 
 
 def test_advice_repeats_the_survivor_that_overrules_a_quorum():
