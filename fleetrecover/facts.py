@@ -807,6 +807,7 @@ class NodeFacts:
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
     has_plain_api_server: bool = False  # no component is a static pod or RKE's container
     is_control_plane: bool = False  # of kubeadm; read only where etcd is a static pod
+    kubelet_change: str = ""  # how the kubelet has changed since its start; read only on Docker, if the member serves
     outdated_dependents: tuple[str, ...] = ()  # started before a certificate's renewal
 
     # --- the data ---

@@ -48,7 +48,7 @@ from fleetrecover.util.text import dump_safe_json
 KIND = "fleetrecover-survey"
 SCHEMA = 15
 """Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_from_saved_survey`).
-Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 14 added facts that earlier readers
+Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 15 added facts that earlier readers
 reject.
 """
 AGAIN = _("save one: fleetrecover survey --save FILE")

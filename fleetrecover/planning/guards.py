@@ -19,6 +19,7 @@ from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.rules.instances import (
     DATA_UNWRITABLE,
     ambiguous_instance_findings,
+    changed_kubelet_findings,
     data_inside_container_findings,
     data_permission_findings,
     taken_name_findings,
@@ -66,7 +67,7 @@ def blocking_finding(survey: Survey, steps: Sequence[s.Step]) -> Finding | None:
 
 
 def foreseen_refusal_finding(survey: Survey, steps: Sequence[s.Step]) -> Finding | None:
-    """Return the first finding for which the script of one of these steps would refuse, after etcd has been stopped."""
+    """Return the first finding for which the script of one of these steps would refuse or fail, after etcd has been stopped."""
     return next((each for step in steps for each in _step_refusal_findings(survey, step)), None)
 
 
@@ -78,6 +79,8 @@ def _step_refusal_findings(survey: Survey, step: s.Step) -> Iterator[Finding]:
             yield from mounted_member_findings(node)
         if isinstance(step, s.PutDataBack):
             yield from work_dir_undo_findings(node, step.paths.run)
+    elif isinstance(step, s.Fence | s.RemoveOurs):
+        yield from changed_kubelet_findings(survey, survey.node(step.node))
     elif isinstance(step, s.StartOriginal | StartRebuilt | StartNew | Join | s.GiveNameBack | s.PutContainerBack):
         yield from taken_name_findings(survey, survey.node(step.node))
 

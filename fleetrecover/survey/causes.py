@@ -28,7 +28,9 @@ from fleetrecover.runtime import ENGINE_UNITS, runtime_name_of, runtime_of
 from fleetrecover.shell import causes, evidence, probes
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.causes import probe_address_unreachable
+from fleetrecover.shell.kubelet import read_kubelet_change
 from fleetrecover.shell.paths import DEFAULT_DATA
+from fleetrecover.shell.pod_scripts import DOCKER
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.util.timestamps import parse_iso_timestamp
@@ -156,6 +158,9 @@ def _platform_probes(fleet: Fleet, node: NodeFacts) -> dict[str, Probe[Any]]:
         wanted["setup"] = causes.read_pod_setup()
     if is_pod or node.api_server:
         wanted["kubeadm"] = causes.read_kubeadm_certificates()
+    # On Docker the fence always stops the kubelet. Only a member that serves has something to lose by that.
+    if is_pod and node.is_healthy and (node.cli_version or "").startswith(DOCKER):
+        wanted["change"] = read_kubelet_change()
     return wanted
 
 
@@ -163,7 +168,9 @@ def _collect_platform_state(fleet: Fleet, reader: NodeReader, node: NodeFacts) -
     from fleetrecover.cluster.certificates import parse_and_check_certificate  # noqa: PLC0415 - imported while the nodes answer
 
     found = {subject: _read_or_none(reader, probe) for subject, probe in _platform_probes(fleet, node).items()}
-    node = replace(node, launcher=found.get("launcher"), pod_setup=found.get("setup"))
+    node = replace(
+        node, launcher=found.get("launcher"), pod_setup=found.get("setup"), kubelet_change=found.get("change") or ""
+    )
     kubeadm = found.get("kubeadm")
     if kubeadm is None:
         return node

@@ -19,7 +19,7 @@ AROUND = (
     *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),
     *("stamps", "signs", "made", "certificates", "peer-ports", "starters", "programs"),
     *("local-addresses", "other-databases", "container-logs", "service-logs"),
-    *("launcher", "kubelet-log", "pod-setup", "changed-files", "kubeadm-certificates"),
+    *("launcher", "kubelet-log", "kubelet-change", "pod-setup", "changed-files", "kubeadm-certificates"),
     *("recent-log", "flush-times", "stoppers", "peer-callers", "foreign-files", "data-users"),
 )
 """Probes about the etcd from before the run and its environment, which `Prefetcher.set_next_survey_commands` drops."""

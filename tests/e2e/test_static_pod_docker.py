@@ -14,13 +14,14 @@ from fleetrecover.lab.pods import MANIFEST, kubeadm_etcd_image_name
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime.static_pod import PodManualCommands, StaticPods
 from tests.e2e import test_static_pod as pods
-from tests.e2e.advice import finding
+from tests.e2e.advice import finding, type_lines
 from tests.e2e.conftest import ELECTION
 from tests.e2e.newcomer import Newcomer
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import content, restored, saved
 from tests.e2e.test_runtimes import node_of
 from tests.e2e.tool import Tool
+from tests.e2e.witness import Witness
 
 pytestmark = [pytest.mark.slow, pytest.mark.lab, pytest.mark.timeout(1800)]
 
@@ -122,6 +123,20 @@ def test_an_inventory_for_plain_containers_is_corrected_and_changes_nothing(thre
     assert refused.code != 0 and 'runtime = "static-pod"' in refused.out + refused.err
     assert lab.shell("etcd2", "docker ps -aq") == ""
     assert tool.recover(lab.name).document["outcome"] == "recovered"
+
+
+def test_a_changed_kubelet_refuses_a_restore_until_it_is_restarted_as_printed(three):
+    lab, tool = three
+    saved(tool, "nightly")
+    lab.shell("etcd2", "touch $(systemctl show --property FragmentPath --value kubelet)")
+    restore = ("snapshot", "restore", "nightly", "--replace-living", "--yes", lab.name)
+    with Witness(lab) as witness:
+        refused = witness.run(tool, *restore)
+        assert refused.code == 20 and "etcd2: stopping etcd takes a restart" in refused.error, refused.err
+        type_lines(refused.err)
+        witness.wait_for_writes()
+    done = tool.run(*restore, timeout=900)
+    assert done.code == 0, done.err
 
 
 def test_a_crash_is_quoted_from_dockers_log_and_the_printed_commands_work(three, request):

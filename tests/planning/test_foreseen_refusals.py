@@ -127,3 +127,13 @@ def test_an_undo_refuses_before_it_stops_the_cluster_if_the_data_is_in_use():
     assert make_undo_plan(fleet.survey(), RUN).stages
     with pytest.raises(Refused, match=r"container backup.*nothing was changed"):
         make_undo_plan(with_node(fleet.survey(), "n1", data_users=(SIDECAR,)), RUN)
+
+
+def test_a_changed_kubelet_keeps_only_its_own_member_from_being_stopped():
+    change = "/var/lib/kubelet/config.yaml has changed since its start"
+    survey = with_node(healthy_survey(), "n2", kubelet_change=change)
+    with pytest.raises(Refused, match=f"n2: .*{change}; nothing was changed") as refusal:
+        plan_restore(survey, replace_living=True)
+    assert "systemctl restart kubelet" in refusal.value.hint and "may fail" in refusal.value.hint
+    fences = [step for step in plan_restore(healthy_survey(), replace_living=True).steps if isinstance(step, s.Fence)]
+    assert [step.node for step in fences if foreseen_refusal_finding(survey, [step])] == ["n2"]

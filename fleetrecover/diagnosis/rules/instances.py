@@ -129,6 +129,23 @@ def broken_launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Findin
     )
 
 
+_KUBELET_CHANGED = FindingType(
+    "kubelet-changed",
+    Severity.ERROR,
+    N_("{node}: stopping etcd takes a restart of the kubelet, which might not start again: {change}"),
+    then_again(
+        N_("check the kubelet's settings, then restart it, which may fail but leaves etcd running: `{restart}`")
+    ),
+)
+
+
+def changed_kubelet_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a kubelet that the fence of a serving member would stop, and that has changed since its start."""
+    if node.kubelet_change:
+        restart = OnHost(survey.fleet, node.host, manual.restart_unit("kubelet"))
+        yield _KUBELET_CHANGED.build_finding(node.name, change=node.kubelet_change, restart=restart)
+
+
 def runtime_down_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return the finding for a reachable node whose container runtime does not respond."""
     for failure in broken_launcher_findings(survey, node):
