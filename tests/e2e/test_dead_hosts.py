@@ -98,3 +98,20 @@ def test_a_host_whose_etcd_answers_the_other_nodes_cannot_be_declared_dead(fleet
         assert (refused.code, "its etcd answers" in refused.err) == (20, True), refused.err
     finally:
         lab.power_off("etcd3")
+
+
+def test_a_saved_start_names_and_numbers_the_removal_of_the_dead_member(fleet, tmp_path):
+    lab, tool = fleet(3)
+    acknowledged = lab.client().fill("/before/", 20)
+    lab.flush()
+    lab.power_off("etcd2")
+    lab.shell("etcd3", "docker stop -t 0 etcd")
+    saved = str(tmp_path / "plan.json")
+    shown = tool.run("plan", "--dead", "etcd2", "-o", saved)
+    done = tool.run("recover", "--dead", "etcd2", "--plan", saved, "--yes", lab.name)
+    assert done.code == 10, done.err
+    before, __, progress = done.err.partition("[1/3]")
+    for plan in (shown.out + shown.err, before):
+        assert "remove member etcd2 (declared dead)" in " ".join(plan.split())
+    assert "[3.1/3] Remove etcd2" in progress
+    assert lab.client().verify(acknowledged, "etcd1").is_intact
