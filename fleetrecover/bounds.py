@@ -45,6 +45,8 @@ STORE = 32 * MIB
 
 SUMMARY = 128 * MIB
 """What the node keeps in memory of a snapshot's pages: key names and branches. A snapshot with more is downloaded."""
+RECENT_PAGES = 32 * MIB
+"""What the node keeps in memory of a snapshot's latest pages, for its Leases. Free pages can look later than those in use."""
 COUNTED_ROWS = 500_000
 """Stored versions of keys up to which the node counts the keys. Each key takes about 200 bytes of its memory."""
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from fleetrecover.facts import NodeFacts, Problem, Server, Survey
     from fleetrecover.inventory.draft import Draft, HostRow
     from fleetrecover.model import Fleet, Transport
-    from fleetrecover.snapshots.catalogue import SnapshotCopy
+    from fleetrecover.snapshots.copies import SnapshotCopy
     from fleetrecover.survey.cache import ReadCache
     from fleetrecover.survey.search import SearchResult
 
@@ -213,7 +213,7 @@ def _find_latest_snapshot(survey: Survey, transport: Transport) -> SnapshotCopy 
     """Return the latest snapshot in a usual directory; None if the host has none, or may have data."""
     from fleetrecover.cluster.instances import own_container
     from fleetrecover.inventory.draft import KUBEADM_SNAPSHOTS
-    from fleetrecover.snapshots.catalogue import SnapshotState
+    from fleetrecover.snapshots.copies import SnapshotState
     from fleetrecover.snapshots.listing import list_snapshots
 
     fleet, node = survey.fleet, survey.nodes[0]

@@ -314,7 +314,9 @@ class PageTree:
             _("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), page_id * self.meta.page_size
         )
 
-    def read_leaves_between(self, bucket: Bucket, first: bytes, last: bytes, max_pages: int) -> Plan[list[Page]]:
+    def read_leaves_between(
+        self, bucket: Bucket, first: bytes, last: bytes, max_pages: int, max_bytes: int = MAX_NODE
+    ) -> Plan[list[Page]]:
         """Read the last `max_pages` leaf pages of a bucket that may hold keys from `first` to `last`."""
         pages = [bucket.inline] if bucket.inline is not None else (yield from self.load_pages([bucket.root]))
         for __ in range(MAX_DEPTH):
@@ -322,7 +324,7 @@ class PageTree:
                 return pages
             below = [child for page in pages if page.flags == BRANCH for child in self.iter_child_key_ranges(page)]
             ids = [page_id for page_id, begins, ends in below if begins <= last and (ends is None or ends > first)]
-            pages = yield from self.load_pages(ids[-max_pages:], MAX_NODE)
+            pages = yield from self.load_pages(ids[-max_pages:], max_bytes)
         raise self.format_error(_("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), 0)
 
     def iter_child_key_ranges(self, page: Page) -> Iterator[tuple[int, bytes, bytes | None]]:
@@ -391,12 +393,14 @@ def count_key_rows(read: ReadPages, source: str) -> int:
     return 0
 
 
-def plan_key_rows_read(source: str, first: bytes, last: bytes) -> Plan[list[tuple[bytes, bytes]]]:
-    """Plan a read of the last rows of the bucket `key` between two of its keys, oldest first."""
+def plan_key_rows_read(
+    source: str, first: bytes, last: bytes, leaves: int = _LAST_PAGES, max_bytes: int = MAX_NODE
+) -> Plan[list[tuple[bytes, bytes]]]:
+    """Plan a read of the rows in the last `leaves` pages of the bucket `key` between two of its keys, oldest first."""
     tree = PageTree((yield from plan_current_meta_read(source)), source)
     root = yield from tree.read_small_bucket(Bucket(tree.meta.root))
     buckets = [tree.parse_bucket(value) for _, name, value in root if name == b"key"]
-    pages = (yield from tree.read_leaves_between(buckets[0], first, last, _LAST_PAGES)) if buckets else []
+    pages = (yield from tree.read_leaves_between(buckets[0], first, last, leaves, max_bytes)) if buckets else []
     return [
         (key, value)
         for page in pages

@@ -28,16 +28,9 @@ from fleetrecover.runtime import runtime_of
 from fleetrecover.shell.schedule import read_when_runs_stopped
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import without_unreachable_hosts
-from fleetrecover.snapshots.catalogue import (
-    S3,
-    Catalogue,
-    SnapshotCopy,
-    SnapshotState,
-    date_in_host_zone,
-    describe_listing_problems,
-)
-from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
-from fleetrecover.snapshots.newest import sort_newest_first
+from fleetrecover.snapshots.catalogue import Catalogue, describe_listing_problems
+from fleetrecover.snapshots.copies import S3, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.snapshots.reach import probe_history_reach
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.symptoms import flush_times_probe
@@ -112,7 +105,7 @@ def _read_snapshot_status(
         left_stopped = {row.node for row in schedules if _is_rolling_left_stopped(survey, transport, row)}
     except FleetRecoverError as error:
         return (), error.message, None
-    seen = _latest_snapshot_by_location(survey, found)
+    seen = _youngest_snapshot_by_location(survey, found)
     rows = [
         replace(
             seen.get(row.node, SnapshotSeen(row.node)),
@@ -148,21 +141,14 @@ def _is_being_written(survey: Survey, file: SnapshotCopy) -> bool:
     return abs(now - file.mtime) < _WRITING
 
 
-def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[str, SnapshotSeen]:
-    """Return this cluster's latest snapshot on each host and in the bucket."""
-    files = [file for row in catalogue.rows for file in row.files if not file.foreign]
-    files = [file for file in files if not _is_being_written(survey, file)]
-    oldest_first = reversed(sort_newest_first(files, furthest_ahead_clock_time(survey)))
-    return {file.location: _date_snapshot(survey, file) for file in oldest_first}
-
-
-def _date_snapshot(survey: Survey, file: SnapshotCopy) -> SnapshotSeen:
-    """Date a snapshot by its name, so that a new copy cannot hide that the backups have stopped."""
-    if file.node is None:  # the server's clock limits what a wrong clock has put into the name
-        taken = min(file.time.timestamp(), file.mtime)
-    else:
-        taken = date_in_host_zone(file, survey.node(file.node).utc_offset).timestamp()
-    return SnapshotSeen(file.location, file.name, taken, file.state is SnapshotState.WHOLE)
+def _youngest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[str, SnapshotSeen]:
+    """Return this cluster's youngest snapshot on each host and in the bucket."""
+    return {
+        file.location: SnapshotSeen(file.location, file.name, row.time.timestamp(), row.state is SnapshotState.WHOLE)
+        for row in reversed(catalogue.rows)
+        for file in reversed(row.files)
+        if not file.foreign and not _is_being_written(survey, file)
+    }
 
 
 @dataclass(frozen=True)

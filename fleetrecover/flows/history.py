@@ -43,7 +43,7 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Transport
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import BucketStore
-from fleetrecover.snapshots.catalogue import AHEAD, SnapshotRow
+from fleetrecover.snapshots.copies import AHEAD, SnapshotRow
 from fleetrecover.snapshots.listing import hosts_by_name
 from fleetrecover.snapshots.reach import list_snapshots_unopened
 from fleetrecover.snapshots.save import choose_source_member, take_and_download_snapshot

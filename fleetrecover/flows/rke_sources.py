@@ -26,7 +26,7 @@ from fleetrecover.snapshots.advice import NEWEST, without_unreachable_hosts
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.attachments import read_attachments_on_node
 from fleetrecover.snapshots.bucket import BucketStore
-from fleetrecover.snapshots.catalogue import SnapshotCopy
+from fleetrecover.snapshots.copies import SnapshotCopy
 from fleetrecover.snapshots.definitions import parse_member_definitions
 from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
 from fleetrecover.snapshots.store import fetch_first_readable_copy
@@ -153,7 +153,7 @@ def download_latest_attachments(survey: Survey, transport: Transport, cache: Rea
     if cache is not None:
         return cache.download_once(Attachments, lambda __: download_latest_attachments(survey, transport))
     try:
-        row = list_snapshots(without_unreachable_hosts(survey.fleet, survey), transport, newest=1).newest_intact
+        row = list_snapshots(without_unreachable_hosts(survey.fleet, survey), transport, newest=1).youngest_intact
         if row is None:
             return Attachments(problem=_("no snapshot says how it was started"))
         bucket = BucketStore(survey.fleet.s3, ignore_progress, transport) if survey.fleet.s3 else None

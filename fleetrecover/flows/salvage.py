@@ -63,7 +63,7 @@ from fleetrecover.shell import probes, salvage as commands, seed, snapshots
 from fleetrecover.shell.probes import read_file_part
 from fleetrecover.snapshots.archive import NoDatabase
 from fleetrecover.snapshots.bucket import resolve_s3_url
-from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.copies import S3, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
 from fleetrecover.snapshots.newest import open_newest_snapshots
 from fleetrecover.snapshots.store import HostStore, LocalStore, SnapshotStore, fetch_and_extract

@@ -22,8 +22,10 @@ from fleetrecover.report.fit import Cut
 from fleetrecover.report.losses import print_leased_keys, print_plan_losses
 from fleetrecover.report.tables import Column, Row as TableRow, print_table, print_wrapped
 from fleetrecover.report.terminal import translate_and_escape
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
-from fleetrecover.snapshots.kept import shares_overwrites
+from fleetrecover.snapshots.catalogue import Catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.findings import describe_unknown_order
+from fleetrecover.snapshots.latest import find_latest
 from fleetrecover.snapshots.prune import PERIOD, group_by_point_in_time
 
 if TYPE_CHECKING:
@@ -69,13 +71,8 @@ def _format_age(minutes: float) -> str:
 
 
 def _describe_kept_copies(row: SnapshotRow) -> list[str]:
-    notes = []
-    for file in row.files:
-        if file.is_kept and shares_overwrites(file):
-            notes.append(_("a run linked it as {path}, which changes whenever its job overwrites it", path=file.path))
-        elif file.is_kept:
-            notes.append(_("a run kept it from retention, and it stays until you delete {path}", path=file.path))
-    return list(dict.fromkeys(notes))
+    paths = dict.fromkeys(file.path for file in row.files if file.is_kept)
+    return [_("a run kept it from retention, and it stays until you delete {path}", path=path) for path in paths]
 
 
 _CATALOGUE = (
@@ -126,6 +123,8 @@ def print_catalogue(out: Console, catalogue: Catalogue, *, verbose: bool = True)
                 revision=best.revision,
             )
         )
+    if (latest := find_latest(catalogue.rows)) is not None and latest.rivals:
+        print_wrapped(out, _("Note: {note}", note=describe_unknown_order(latest)))
     for row in catalogue.rows:
         for note in row.first_copy.notes:
             print_wrapped(out, _("Note: {names}: {note}", names=row.names[0], note=note))
@@ -163,9 +162,10 @@ def _build_full_table_row(row: SnapshotRow) -> TableRow:
 
 def _merge_by_point_in_time(catalogue: Catalogue) -> list[SnapshotRow]:
     """Merge the intact snapshots that the nodes took at one time. The one with the most data stands for them."""
-    intact = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
+    intact = [row for row in catalogue.rows if row.is_intact]
     merged = {}
-    for point in group_by_point_in_time(intact, PERIOD, datetime.now(UTC)):
+    places = {row: place for place, row in enumerate(intact)}
+    for point in group_by_point_in_time(intact, PERIOD, lambda row: (-places[row],)):
         best = max(point, key=lambda row: row.first_copy.revision or 0)
         others = tuple(file for row in point if row is not best for file in row.files)
         merged[point[0]] = SnapshotRow(best.files + others, any(row.newest for row in point), best.loss)
@@ -194,7 +194,7 @@ def snapshot_row_document(row: SnapshotRow) -> dict[str, Any]:
     return {
         "names": list(row.names),
         "nodes": list(row.places),
-        "time": row.time.isoformat().replace("+00:00", "Z"),
+        "time": row.time.isoformat(timespec="seconds").replace("+00:00", "Z"),
         "state": row.state.value,
         "reason": first.reason or None,
         "kind": first.kind.value if first.kind else None,

@@ -3,33 +3,22 @@
 import posixpath
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from string.templatelib import Template
 
 from fleetrecover import limits
+from fleetrecover.errors import FormatError
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Action, Probe, action_with_default_umask
 from fleetrecover.shell.schedule import LostRevisions, SchedulePaths
-from fleetrecover.shell.space import check_free_kib, kib_with_margin, read_free_kib
-from fleetrecover.shell.syntax import define_shell_function, flush_file, join, quote, sh, sh_lines
+from fleetrecover.shell.space import check_free_kib, kib_with_margin
+from fleetrecover.shell.syntax import define_shell_function, flush_file, join, load_node_script, sh, sh_lines
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
-_IMAGES = t"/var/lib/docker/containers /var/lib/containerd/io.containerd.content.v1.content /var/lib/containers/storage"
-EVICTION_THRESHOLDS = {10: t"/var/lib/kubelet {_IMAGES}", 15: _IMAGES}
-"""A kubelet's defaults: the percent that has to be free on the disks of these directories, or it evicts pods."""
-# Device numbers cannot identify a disk, because btrfs has one for each subvolume.
-# This is true if the first directory has the same size and the same free space as any of the others.
-_SHARES_DISK = define_shell_function(
-    "shares_disk",
-    t"stat -f -c '%b %f' \"$@\" 2>/dev/null | "
-    t"awk 'NR == 1 {{ own = $0 }} NR > 1 && $0 == own {{ found = 1 }} END {{ exit !found }}'",
-)
-# This is true only if both directories can be read, and differ in both size and free space. ZFS datasets of one pool
-# differ in size, but share their free space.
-_IS_OTHER_DISK = define_shell_function(
-    "is_other_disk",
-    Script("""stat -f -c '%b %a' "$1" "$2" 2>/dev/null |
-  awk 'NR == 1 { b = $1; a = $2 } END { exit !(NR == 2 && $1 != b && $2 != a) }'"""),
-)
+HIDDEN_FOLDER = ".fleetrecover-kept"
+"""In the snapshot directory. It has the kept snapshots that did not fit on the other file system of `kept_directory`."""
+FREE_PERCENT = 15
+"""The share of a disk that a copy leaves free. Below it, a kubelet may evict pods."""
 # A directory that does not exist yet will be created on the file system of its nearest parent.
 _NEAREST = define_shell_function("nearest", t'near=$1\nwhile [ ! -d "$near" ]; do near=$(dirname "$near"); done')
 
@@ -54,77 +43,70 @@ def read_snapshot_marks(paths: SchedulePaths) -> Probe[list[tuple[str, LostRevis
     return Probe(Command("snapshot-marks", sh(t"[ ! -e {file} ] || cat {file}\n"), timeout=limits.PEEK), parse)
 
 
+def resolve_path(path: str) -> Probe[str]:
+    """Return the path of a file without symbolic links."""
+
+    def parse(result: Result) -> str:
+        real = result.stdout.decode("utf-8", "surrogateescape").removesuffix("\n")
+        # The record of moved files has one path on each line.
+        if not real.startswith("/") or "\n" in real:
+            raise FormatError(_("not a file's line: {value!r}", value=real[:80]), source=path)
+        return real
+
+    return Probe(Command("resolve-path", sh(t"readlink -f {path}\n"), timeout=limits.PEEK), parse)
+
+
 def link_snapshot(path: str, target: str) -> Action:
-    """Give a file a second name, which takes no space. It fails if `target` is on another file system, or is another file."""
-    directory = posixpath.dirname(target)
-    lines = sh_lines(
-        t"umask 077",
-        t"mkdir -p {directory}",
-        t"file=$(readlink -f {path})",
-        t'[ "$file" -ef {target} ] || ln "$file" {target}',
-        flush_file(directory),
-        flush_file(posixpath.dirname(directory)),
+    """Give a file a second name. It fails if `target` is on another file system, or exists."""
+    return _build_keep_action(target, t"ln {path} {target}")
+
+
+def move_snapshot(path: str, target: str, record: str, *, may_be_other_disk: bool = False) -> Action:
+    """Rename a file, and add that to the file `record`. It fails if `target` is on another file system, or exists."""
+    # `mv` would copy the file to another file system. A link shows that it will not, also across bind mounts and subvolumes.
+    link = posixpath.join(posixpath.dirname(target), ".link")
+    same_disk = [t"rm -f {link}", t"ln {path} {link}", t"rm {link}"] if may_be_other_disk else []
+    return _build_keep_action(
+        target,
+        *same_disk,
+        t"mkdir -p {posixpath.dirname(record)}",
+        t"printf '%s\\n' {path} {target} >> {record}",
+        flush_file(record),
+        t"mv {path} {target}",
     )
-    return action_with_default_umask("keep-snapshot", *lines, undo=f"rm {quote(target)}")
 
 
-@dataclass(frozen=True)
-class Reserve:
-    """The bytes that have to stay free after a copy, on a file system of `etcd_dirs` and on any other.
-
-    That is at least `percent` of the disk. With `spares_pods`, a disk above an eviction threshold also has to stay above it.
-    """
-
-    beside_etcd: int
-    elsewhere: int
-    etcd_dirs: tuple[str, ...]
-    percent: int = 0
-    spares_pods: bool = False
-
-
-def copy_snapshot(path: str, target: str, size: int, reserve: Reserve) -> Action:
-    """Copy a file of `size` bytes with its time. It leaves no partial copy.
-
-    It fails if `target` exists, or if `reserve` would not stay free.
-    """
-    directory, name = posixpath.split(target)
-    partial = posixpath.join(directory, f".{name}.part")
-    lines = sh_lines(
-        t"umask 077",
-        t"mkdir -p {directory}",
-        t'[ ! -e {target} ] || {{ echo "File exists" >&2; exit 1; }}',
+def copy_snapshot(path: str, target: str, size: int) -> Action:
+    """Copy a file of `size` bytes with its time, if FREE_PERCENT of the disk stay free. It leaves no partial copy."""
+    directory = posixpath.dirname(target)
+    partial = posixpath.join(directory, ".part")
+    return _build_keep_action(
+        target,
         t"rm -f {partial}",
-        *_compute_reserve_kib(directory, reserve),
-        t"need=$((reserve + {kib_with_margin(size)}))",
+        t"need=$(($(stat -f -c '%b * %S' {directory}) / 1024 * {FREE_PERCENT} / 100 + {kib_with_margin(size)}))",
         *check_free_kib(directory, sh(t'"$need"'), sh(t'echo "$free KiB free, $need KiB needed" >&2; exit 1')),
         t"cp -p {path} {partial} || {{ rm -f {partial}; exit 1; }}",
         flush_file(partial),
         t"mv {partial} {target}",
+    )
+
+
+def _build_keep_action(target: str, *lines: Script | Template) -> Action:
+    directory = posixpath.dirname(target)
+    script = sh_lines(
+        t"umask 077",
+        t"mkdir -p {directory}",
+        t'[ ! -e {target} ] || {{ echo "File exists" >&2; exit 1; }}',
+        *lines,
         flush_file(directory),
         flush_file(posixpath.dirname(directory)),
     )
-    return action_with_default_umask("keep-snapshot", *lines, timeout=limits.COPY, undo=f"rm {quote(target)}")
+    return action_with_default_umask("keep-snapshot", *script, timeout=limits.COPY)
 
 
-def _compute_reserve_kib(directory: str, reserve: Reserve) -> list[Script]:
-    """Return lines that set `reserve`."""
-    # k3s and RKE2 have other thresholds, and no /etc/kubernetes.
-    thresholds = [
-        t'if [ -d /etc/kubernetes ] && [ "${{free:-0}}" -ge $((disk * {percent} / 100)) ] && '
-        t"shares_disk {directory} {watched}; then percent={percent}; fi"
-        for percent, watched in EVICTION_THRESHOLDS.items()
-    ]
-    margin = kib_with_margin(0)  # the caller adds it, and it must not raise a threshold
-    return sh_lines(
-        _IS_OTHER_DISK,
-        t"reserve={reserve.elsewhere // 1024}",
-        t'for d in {join(reserve.etcd_dirs)}; do is_other_disk {directory} "$d" || reserve={reserve.beside_etcd // 1024}; done',
-        t"disk=$(($(stat -f -c '%b * %S' {directory}) / 1024))",
-        t"percent={reserve.percent}",
-        *([_SHARES_DISK, t"free=$({read_free_kib(directory)})", *thresholds] if reserve.spares_pods else ()),
-        t"share=$((disk * percent / 100 - {margin}))",
-        t'[ "$reserve" -ge "$share" ] || reserve=$share',
-    )
+def move_snapshots_back(record: str) -> Action:
+    """Undo the moves in the file `record`, where the old name is free."""
+    return action_with_default_umask("move-snapshots-back", load_node_script("snapshot-move-back.sh", record=record))
 
 
 def _for_each_directory(directories: Sequence[str], line: Script) -> Script:

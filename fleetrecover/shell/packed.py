@@ -5,11 +5,12 @@ A node needs no `unzip`: a zip entry's deflate stream, between a gzip header and
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
 from fleetrecover.etcd.pages import MAX_DEPTH, MAX_NODE, Ranges
+from fleetrecover.etcd.recent_writes import LEAVES, RENEWALS, Row, WriteChecksum
 from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.snapshots import SHA, Digest
@@ -65,16 +66,21 @@ class DatabaseSummary:
     digest: Digest
     keys: int | None
     pages: SentPages
+    last_write: WriteChecksum | None
+    leases: tuple[Row, ...]  # the last rows of Leases, latest first
+    asked: Mapping[str, int | None]  # the checksums of the writes that it has at the given positions
 
 
-def summarize_database(packed: PackedDatabase, max_size: int) -> Probe[DatabaseSummary | None]:
+def summarize_database(
+    packed: PackedDatabase, max_size: int, positions: Sequence[str] = ()
+) -> Probe[DatabaseSummary | None]:
     """Unpack, hash and read a database of up to `max_size` bytes in one pipeline, which writes no file.
 
     The result is None if the node lacks gzip or a 64-bit perl, or if either of them fails.
     """
     # A pipeline hides the failure of gzip, which finds a wrong CRC only after it has printed everything.
     unpack = t"{{ {format_unpack_command(packed)} && echo unpacked >&3; }}"
-    pipeline = sh(t"{unpack} | {_format_perl_command(max_size, peeks=False)} | sha | sed 's/^/sha256 /'")
+    pipeline = sh(t"{unpack} | {_format_perl_command(max_size, positions, peeks=False)} | sha | sed 's/^/sha256 /'")
     return Probe(_build_command("snapshot-facts", pipeline, packed, max_size), _parse_database_summary)
 
 
@@ -84,9 +90,12 @@ def peek_into_database(packed: PackedDatabase, max_size: int) -> Probe[SentPages
     return Probe(_build_command("snapshot-peek", pipeline, packed, max_size), lambda result: _parse_answer(result)[0])
 
 
-def _format_perl_command(max_size: int, *, peeks: bool) -> Script:
+def _format_perl_command(max_size: int, positions: Sequence[str] = (), *, peeks: bool) -> Script:
     numbers = (int(peeks), max_size, MAX_DEPTH, MAX_NODE, bounds.SUMMARY, bounds.COUNTED_ROWS)
-    return sh(t"LC_ALL=C ") + join(["perl", "-e", load_node_script("snapshot-facts.pl"), "--", *map(str, numbers)])
+    recent = (bounds.RECENT_PAGES, LEAVES, RENEWALS, *positions)
+    return sh(t"LC_ALL=C ") + join(
+        ["perl", "-e", load_node_script("snapshot-facts.pl"), "--", *map(str, numbers + recent)]
+    )
 
 
 def _build_command(name: str, pipeline: Script, packed: PackedDatabase, max_size: int) -> Command:
@@ -112,9 +121,14 @@ def _parse_database_summary(result: Result) -> DatabaseSummary | None:
     pages, facts = _parse_answer(result)
     if pages is None or "unpacked" not in facts or not re.fullmatch("[0-9a-f]{64}", facts.get("sha256", "")):
         return None
+    lines = [line.split(" ") for line in result.text.splitlines()]
+    last = [WriteChecksum(words[1], int(words[2])) for words in lines if words[0] == "last"]
     return DatabaseSummary(
         size=int(facts["size"]),
         digest=Digest(facts["sha256"], facts["checksum"]),
         keys=int(facts["keys"]) if "keys" in facts else None,
         pages=pages,
+        last_write=last[0] if last else None,
+        leases=tuple((bytes.fromhex(words[1]), bytes.fromhex(words[2])) for words in lines if words[0] == "lease"),
+        asked={words[1]: int(words[2]) for words in lines if words[0] == "asked"},
     )

@@ -17,7 +17,7 @@ from fleetrecover.shell.base import Action, Probe, action_with_default_umask
 from fleetrecover.shell.codes import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.shell.environment import WHO
 from fleetrecover.shell.etcdctl import Etcdctl
-from fleetrecover.shell.kept import kept_directory
+from fleetrecover.shell.kept import HIDDEN_FOLDER, kept_directory
 from fleetrecover.shell.space import FREE_KIB, check_free_kib, kib_with_margin
 from fleetrecover.shell.syntax import (
     define_shell_function,
@@ -62,7 +62,7 @@ class SnapshotFile:
     head: bytes
     readable: bool
     _: KW_ONLY
-    is_kept: bool = False  # it is in the directory of kept snapshots instead
+    is_kept: bool = False  # a run has kept it, so it is in another directory
 
 
 @dataclass(frozen=True)
@@ -90,7 +90,13 @@ def list_snapshot_dir(
 
     Reading the `heads` takes several processes for each file. Without them, the cost hardly grows with the directory.
     """
-    variables = {"p": directory, "only": only, "heads": "1" if heads else "", "FR_MOST": MAX_FILES}
+    variables = {
+        "p": directory,
+        "only": only,
+        "heads": "1" if heads else "",
+        "FR_MOST": MAX_FILES,
+        "hidden": HIDDEN_FOLDER,
+    }
     variables["kept"] = kept_directory(directory) if with_kept else ""
     script = define_shell_function("login_facts", WHO) + FREE_KIB + load_node_script("snapshot-listing.sh", **variables)
     return Probe(
@@ -127,6 +133,9 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
             files.append(_parse_snapshot_file(single.get("real", ""), value))
         elif key == "kept-file":
             files.append(replace(_parse_snapshot_file(single.get("kept", ""), value), is_kept=True))
+        elif key == "hidden-file":
+            hidden = posixpath.join(single.get("real", ""), HIDDEN_FOLDER)
+            files.append(replace(_parse_snapshot_file(hidden, value), is_kept=True))
         else:
             single.setdefault(key, value)
     real = single.get("real", "")
@@ -149,7 +158,9 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
 
 def _parse_file_records(real: str, kept: str, text: str) -> list[SnapshotFile]:
     """Return the regular files among the records of a listing without heads. Raises FormatError."""
-    pattern = re.compile(rf"{_RECORD}(?P<path>(?P<folder>\.|{re.escape(kept)})/(?P<name>[^/]+))/\n")
+    folders = {kept: kept, ".": real, f"./{HIDDEN_FOLDER}": posixpath.join(real, HIDDEN_FOLDER)}
+    any_folder = "|".join(map(re.escape, folders))
+    pattern = re.compile(rf"{_RECORD}(?P<path>(?P<folder>{any_folder})/(?P<name>[^/]+))/\n")
     if rest := pattern.sub("", text):
         raise FormatError(_("not a file's line: {value!r}", value=rest[:80]), source="snapshot listing")
     records = list(pattern.finditer(text))
@@ -159,7 +170,7 @@ def _parse_file_records(real: str, kept: str, text: str) -> list[SnapshotFile]:
         if not record["mode"] or int(record["mode"], 16) >> 12 != _REGULAR_FILE:
             continue
         name, is_kept = record["name"], record["folder"] != "."
-        path = posixpath.join(kept if is_kept else real, name)
+        path = posixpath.join(folders[record["folder"]], name)
         size, mtime = parse_bounded_int(record["size"]), clamp_timestamp(int(record["mtime"]))
         files.append(SnapshotFile(path, name, size, mtime, b"", record["path"] not in unreadable, is_kept=is_kept))
     return files

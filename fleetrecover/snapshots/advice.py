@@ -17,12 +17,14 @@ from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import UNKNOWN_DATA_DIR, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.snapshots.catalogue import Catalogue, LatestData, snapshot_finding
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData
+from fleetrecover.snapshots.findings import snapshot_finding
 from fleetrecover.snapshots.listing import best_revision_without_quorum, has_readable_wal, list_snapshots
+from fleetrecover.snapshots.newest import RIVALS
 from fleetrecover.survey.cache import ReadCache
 
 NEWEST = 2
-"""How many snapshots of each node are opened. Reading all of them would prolong the outage."""
+"""How many snapshots of each node are opened while a WAL is readable. Reading all of them would prolong the outage."""
 _UNSEEN = (UNSUPPORTED_SETUP.code, HOST_LACKS_PROGRAM.code, NOT_MOUNTED.code, WAL_UNREAD.code, UNKNOWN_DATA_DIR)
 """The causes for which data was not inspected. It may be intact, and newer than any snapshot."""
 
@@ -38,13 +40,12 @@ def list_latest_snapshots(
     fleet: Fleet, transport: Transport, survey: Survey, cache: ReadCache | None = None
 ) -> Catalogue:
     """List the snapshots on the reachable hosts, opening only the latest. Raises FleetRecoverError."""
-    above = None
-    if has_readable_wal(survey):
-        above = best_revision_without_quorum(survey)  # Only a snapshot that is ahead gets a finding.
-        fleet = replace(fleet, s3=None)  # A download must not delay a recovery that does not need a snapshot.
-    return list_snapshots(
-        without_unreachable_hosts(fleet, survey), transport, survey=survey, newest=NEWEST, cache=cache, above=above
-    )
+    there = without_unreachable_hosts(fleet, survey)
+    if not has_readable_wal(survey):
+        return list_snapshots(there, transport, survey=survey, newest=RIVALS, cache=cache, seeks_latest=True)
+    above = best_revision_without_quorum(survey)  # Only a snapshot that is ahead gets a finding.
+    on_nodes = replace(there, s3=None)  # A download must not delay a recovery that does not need a snapshot.
+    return list_snapshots(on_nodes, transport, survey=survey, newest=NEWEST, cache=cache, above=above)
 
 
 def add_snapshot_finding(load_catalogue: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnosis) -> Diagnosis:

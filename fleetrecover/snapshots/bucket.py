@@ -28,7 +28,7 @@ from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.shell.schedule import sidecar_path
 from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.bucket_search import BucketSearch
-from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.copies import S3, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.store import (
     StoreError,
     fetch_and_inspect,
@@ -87,23 +87,28 @@ class BucketStore:
         version = f"{self._etags.get(file.path)} {file.size} {file.mtime}"
         return fetch_and_inspect(self, file, partial(self.verified.get_or_read, self._place, file.path, version))
 
-    def search_for_cluster(self, survey: Survey, newest: int, names: Sequence[str]) -> tuple[list[SnapshotCopy], str]:
+    def search_for_cluster(
+        self, survey: Survey, newest: int, names: Sequence[str], rivals: Sequence[SnapshotCopy] | None = None
+    ) -> tuple[list[SnapshotCopy], str]:
         """Inspect objects until the cluster's `newest` latest intact ones are known. Other clusters may share the folder.
 
-        `names` are those of its snapshots on the nodes. The text says why a later object was not inspected, if one was not.
+        For `names` and `rivals`, see BucketSearch. The text says why a later object was not inspected, if one was not.
         """
-        search = BucketSearch(self._list_objects(), newest, names)
+        search = BucketSearch(self._list_objects(), newest, names, rivals)
         downloaded = 0
         while (file := search.next_object()) is not None:
             if len(search.seen) == _SEARCHED or downloaded == self.downloads * _SEARCH_FACTOR:
-                if search.has_found_latest:
+                if not (unread := search.list_open_objects()):
                     break
                 reason = _(
                     "the search was cut short after {count} objects, before {name}",
                     count=len(search.seen),
                     name=file.name,
                 )
-                return search.relevant_objects(), reason
+                if rivals is None:
+                    return search.relevant_objects(), reason
+                # With its reason, the object counts as a rival of the latest snapshot.
+                return [*search.relevant_objects(), replace(unread[0], reason=reason)], reason
             named = self.read_members_from_metadata(file)
             if are_members_unknown(survey, named):
                 search.record(replace(file, members=named, foreign=True))
@@ -222,8 +227,7 @@ class BucketStore:
                         at = each["LastModified"].timestamp()
                         found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
         self.verified.forget_missing(self._place, {file.path for file in found})
-        # No snapshot was taken after its upload, whatever clock has named it.
-        return sorted(found, key=lambda file: (min(file.time.timestamp(), file.mtime), file.time), reverse=True)
+        return sorted(found, key=lambda file: (file.listed_time, file.name), reverse=True)
 
     def _fetch_object_metadata(self, url: str) -> dict[str, str] | None:
         """Return an object's metadata, or None if it does not exist."""

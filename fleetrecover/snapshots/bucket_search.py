@@ -3,29 +3,37 @@
 from collections.abc import Sequence
 
 from fleetrecover.snapshots.archive import strip_archive_suffix
-from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState, is_series_of_one_cluster, series_of_name
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.names import is_series_of_one_cluster, parse_exact_time, series_of_name
+from fleetrecover.snapshots.newest import is_worth_reading
 
 
 class BucketSearch:
     """A search for a cluster's `count` latest intact objects. `objects` are latest first, and `names` are on its nodes.
 
-    Names only order the search. An object counts as the cluster's once its members have been read.
+    Names only order the search. An object counts as the cluster's once its members have been read. A search for
+    the latest snapshot gets the `rivals` that were found on the nodes, since they save downloads.
     """
 
-    def __init__(self, objects: Sequence[SnapshotCopy], count: int, names: Sequence[str]) -> None:
+    def __init__(
+        self,
+        objects: Sequence[SnapshotCopy],
+        count: int,
+        names: Sequence[str],
+        rivals: Sequence[SnapshotCopy] | None = None,
+    ) -> None:
         self.seen: dict[str, SnapshotCopy] = {}
-        self._objects, self._count = objects, count
+        self._objects, self._count, self._rivals = objects, count, rivals
         self._places = {file.path: place for place, file in enumerate(objects)}
         self._series = {file.path: series_of_name(file.name) for file in objects}
         self._names = set(map(strip_archive_suffix, names))
         self._own_series = set(map(series_of_name, names))
         self._other_series: set[str] = set()  # a download showed another cluster's snapshot, or none
-        self._found: list[int] = []  # the places of the cluster's intact objects, latest first
+        self._found: list[SnapshotCopy] = []  # the cluster's intact objects
 
     def next_object(self) -> SnapshotCopy | None:
         """Return the object to inspect next; None if no other can be among the cluster's latest."""
-        end = self._found[self._count - 1] if len(self._found) >= self._count else None
-        unseen = [file for file in self._objects[:end] if file.path not in self.seen and not self._is_settled(file)]
+        unseen = self.list_open_objects(self._count)
         return min(unseen, key=self._rank_by_likelihood, default=None)
 
     def record(self, file: SnapshotCopy) -> None:
@@ -39,15 +47,21 @@ class BucketSearch:
         elif file.members or file.state is SnapshotState.WHOLE:
             self._own_series.add(series)
             if file.state in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
-                self._found = sorted([*self._found, self._places[file.path]])
+                self._found.append(file)
 
-    @property
-    def has_found_latest(self) -> bool:
-        """Whether one of the cluster's intact objects is later than all that are left to inspect."""
-        if not self._found:
-            return False
-        later = self._objects[: self._found[0]]
-        return all(each.path in self.seen or self._is_settled(each) for each in later)
+    def list_open_objects(self, count: int = 1) -> list[SnapshotCopy]:
+        """Return the objects that were not inspected, and may be among the cluster's `count` latest."""
+        found = [*self._found, *(self._rivals or ())]
+        # `snapshot save` and RKE upload the very file that they leave on a node.
+        on_nodes = {(file.name, file.size) for file in self._rivals or () if parse_exact_time(file.name)}
+        return [
+            file
+            for file in self._objects
+            if file.path not in self.seen
+            and (file.name, file.size) not in on_nodes
+            and not self._is_settled(file)
+            and is_worth_reading(file, found, count, seeks_latest=self._rivals is not None)
+        ]
 
     def relevant_objects(self) -> list[SnapshotCopy]:
         """Return the inspected objects, latest first, without the unreadable ones that nothing shows to be the cluster's."""

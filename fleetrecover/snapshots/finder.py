@@ -2,35 +2,31 @@
 
 import posixpath
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.apply.events import Events
-from fleetrecover.errors import FormatError, Refused
+from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.shell.snapshots import hash_snapshot_file
-from fleetrecover.snapshots.archive import strip_archive_suffix
+from fleetrecover.snapshots.advice import without_unreachable_hosts
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot_from_s3
 from fleetrecover.snapshots.catalogue import (
-    S3,
     Catalogue,
-    SnapshotCopy,
-    SnapshotRow,
-    SnapshotState,
     describe_listing_problems,
+    list_files_called,
     make_catalogue,
-    parse_time_in_name,
     select_snapshot,
-    series_of_name,
 )
-from fleetrecover.snapshots.latest import fetch_latest_of_cluster, is_unread_latest
+from fleetrecover.snapshots.copies import S3, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.findings import advise_either_restore, describe_unknown_order
+from fleetrecover.snapshots.latest import Latest, find_latest
 from fleetrecover.snapshots.listing import (
     bucket_listing_error,
     furthest_ahead_clock_time,
@@ -40,11 +36,19 @@ from fleetrecover.snapshots.listing import (
     resolve_local_file,
     snapshot_name_from_path,
 )
-from fleetrecover.snapshots.newest import open_newest_snapshots
+from fleetrecover.snapshots.names import series_of_name
+from fleetrecover.snapshots.newest import RIVALS
 from fleetrecover.snapshots.store import fetch_first_readable_copy, unpack_local_snapshot
 from fleetrecover.snapshots.transfer import Obtained, Progress
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
+
+LATEST = "latest"
+
+
+def refuse_unknown_order(latest: Latest) -> SnapshotRow:
+    """Raise Refused, with both snapshots and the command for each."""
+    raise Refused.with_nothing_changed(describe_unknown_order(latest), hint=advise_either_restore(latest))
 
 
 @dataclass(frozen=True)
@@ -59,6 +63,7 @@ class SnapshotFinder:
     survey: Survey | None = None
     _: KW_ONLY
     cache: ReadCache | None = None  # that survey's, which may have listed the nodes
+    choose: Callable[[Latest], SnapshotRow] = refuse_unknown_order  # between two that may be the latest
 
     def find_and_fetch(
         self, wanted: str, directory: Path, note: Mapping[str, Any] | None = None
@@ -89,20 +94,46 @@ class SnapshotFinder:
         if problem := bucket_listing_error(found):
             self.events.note(_("the bucket is not searched: {problem}", problem=problem))
         noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
-        if not _has_identity(found, noted):
+        if noted and _has_identity(found, noted):
+            row = select_snapshot(found, noted)
+        elif listed == LATEST and not list_files_called(found, LATEST):
             self._require_hosts_listed(found, wanted)
-        if (best := self._fetch_best_if_intact(found, listed, directory)) is not None:
-            return name, best
-        found = self._open_candidates(found, listed)
-        row = select_snapshot(found, noted if noted and _has_identity(found, noted) else listed)
-        self._name_damaged_better_copies(found, listed, row)
+            row = self._select_latest()
+        else:
+            self._require_hosts_listed(found, wanted)
+            if (best := self._fetch_best_if_intact(found, listed, directory)) is not None:
+                return name, best
+            found = self._open_candidates(found, listed)
+            row = select_snapshot(found, listed)
+            self._name_damaged_better_copies(found, listed, row)
         bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
-        if bucket is not None and self.survey is not None and is_unread_latest(row, listed):
-            latest = fetch_latest_of_cluster(found, self.survey, bucket, directory, self.events)
-            if isinstance(latest, Obtained):
-                return name, latest
-            row = latest
         return name, fetch_first_readable_copy(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)
+
+    def _select_latest(self) -> SnapshotRow:
+        """Return the latest snapshot, or the one that `choose` selects. Raises InputError, Refused."""
+        fleet = self.fleet if self.survey is None else without_unreachable_hosts(self.fleet, self.survey)
+        found = list_snapshots(
+            fleet,
+            self.transport,
+            self.local,
+            survey=self.survey,
+            progress=self.progress,
+            newest=RIVALS,
+            cache=self.cache,
+            losses=False,
+            seeks_latest=True,
+        )
+        self._require_hosts_listed(found, LATEST)
+        latest = find_latest(found.rows)
+        if latest is None:
+            raise _no_intact_snapshot_error(found)
+        row = self.choose(latest) if latest.rivals else latest.row
+        series = series_of_name(row.names[0])
+        later = [other for other in found.rows if other.time > row.time]
+        self._name_damaged(
+            each for each in later if each.first_copy.is_snapshot or series_of_name(each.names[0]) == series
+        )
+        return row
 
     def _require_hosts_listed(self, found: Catalogue, wanted: str) -> None:
         """Raise Refused if a reachable host was not listed, unless `wanted` leaves no choice: it may have the best copy."""
@@ -118,51 +149,26 @@ class SnapshotFinder:
 
     def _open_candidates(self, found: Catalogue, wanted: str, *, assumes_intact: bool = False) -> Catalogue:
         """Inspect the nodes' files that `select_snapshot` could choose, and return the catalogue with their contents."""
-        names = {wanted, wanted.rpartition("@")[0]}
-        for name in dict.fromkeys(file.name for file in _unopened_node_files(found)):
-            if name in names or strip_archive_suffix(name) in names:
-                found = self._open_files(found, name, assumes_intact=assumes_intact)
-        if wanted != "latest":
-            return found
-
-        def open_file(file: SnapshotCopy) -> SnapshotCopy:
-            nonlocal found
-            if file in _unopened_node_files(found):
-                found = self._open_files(found, file.name, assumes_intact=assumes_intact)
-            same = (
-                each for row in found.rows for each in row.files if (each.node, each.path) == (file.node, file.path)
-            )
-            return next(same, file)
-
-        files = [file for row in found.rows for file in row.files if not file.is_in_bucket]
-        now = furthest_ahead_clock_time(self.survey) if self.survey is not None else datetime.now(UTC)
-        list(open_newest_snapshots(files, now, open_file, usable=(SnapshotState.WHOLE,)))
-        while not assumes_intact and (original := _next_possible_original(found)) is not None:
-            open_file(original)
+        unopened = set(_unopened_node_files(found))
+        for name in dict.fromkeys(file.name for file in list_files_called(found, wanted) if file in unopened):
+            found = self._open_files(found, name, assumes_intact=assumes_intact)
         return found
 
     def _name_damaged_better_copies(self, found: Catalogue, wanted: str, chosen: SnapshotRow) -> None:
-        """Report the damaged files that might have been chosen otherwise, since they may have more data."""
-        series, revision = series_of_name(chosen.names[0]), chosen.first_copy.revision or 0
-        for row in found.rows:
-            file = row.first_copy
-            if row.state not in (SnapshotState.DAMAGED, SnapshotState.UNREADABLE) or row.is_from_other_cluster:
-                continue
-            is_later = wanted == "latest" and row.time > chosen.time
-            if is_later:
-                is_better = file.is_snapshot or series_of_name(file.name) == series
-            else:
-                is_copy = "@" not in wanted and strip_archive_suffix(file.name) in map(
-                    strip_archive_suffix, chosen.names
-                )
-                is_better = is_copy and (file.revision is None or file.revision > revision)
-            if is_better:
+        """Report the damaged files of that name that might have been chosen otherwise."""
+        called = set(list_files_called(found, wanted))
+        copies = [row for row in found.rows if not called.isdisjoint(row.files)]
+        self._name_damaged(row for row in copies if not row.revision or row.revision > chosen.revision)
+
+    def _name_damaged(self, rows: Iterable[SnapshotRow]) -> None:
+        for row in rows:
+            if row.state in (SnapshotState.DAMAGED, SnapshotState.UNREADABLE) and not row.is_from_other_cluster:
                 self.events.note(
                     _(
                         "skipped {name} on {places}, which may have newer data but is damaged: {reason}",
-                        name=file.name,
+                        name=row.names[0],
                         places=", ".join(row.places),
-                        reason=file.reason,
+                        reason=row.first_copy.reason,
                     )
                 )
 
@@ -179,9 +185,7 @@ class SnapshotFinder:
         }
         # Files of different names may be copies of each other, which also only their hashes show.
         intact = {row.names[0] for row in assumed.rows if row.state is SnapshotState.WHOLE}
-        if len(opened & intact) != 1 or assumed.newest_intact is None:
-            return None
-        if wanted == "latest" and _next_possible_original(assumed) is not None:
+        if len(opened & intact) != 1 or assumed.youngest_intact is None:
             return None
         row, hosts = select_snapshot(assumed, wanted), hosts_by_name(self.fleet.hosts)
         if row.first_copy.node is None or row.first_copy.identity:
@@ -247,12 +251,19 @@ def _unopened_node_files(found: Catalogue) -> list[SnapshotCopy]:
     return [file for row in found.rows for file in row.files if file.node and file.state is SnapshotState.NOT_READ]
 
 
-def _next_possible_original(found: Catalogue) -> SnapshotCopy | None:
-    """Return the newest unopened file, if the latest snapshot may be or is a copy of an older one, whose time then counts."""
-    newest, file = found.newest_intact, next(iter(_unopened_node_files(found)), None)
-    if newest is None or file is None:
-        return None
-    return file if file.time >= newest.time or not any(map(parse_time_in_name, newest.names)) else None
+def _no_intact_snapshot_error(found: Catalogue) -> InputError | Refused:
+    for row in found.rows:
+        if row.state is SnapshotState.NOT_READ and row.first_copy.reason:
+            return Refused.with_nothing_changed(row.first_copy.reason)
+    if any(row.is_from_other_cluster for row in found.rows):
+        return InputError(
+            _("no intact snapshot has a member with this cluster's ids or addresses"),
+            hint=_("to restore onto new hosts, give a name from `fleetrecover snapshot list`"),
+        )
+    return InputError(
+        _("there is no snapshot called {name}", name=LATEST),
+        hint=_("`fleetrecover snapshot list` shows the available snapshots"),
+    )
 
 
 def _has_identity(found: Catalogue, identity: str | None) -> bool:

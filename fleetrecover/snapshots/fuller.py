@@ -16,7 +16,7 @@ from fleetrecover.facts import KeptData, NodeFacts, Survey
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.copies import SnapshotState
 from fleetrecover.snapshots.store import HostStore
 from fleetrecover.snapshots.verified import VerifiedSnapshots
 from fleetrecover.survey.cache import ReadCache

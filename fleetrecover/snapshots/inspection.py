@@ -4,11 +4,13 @@ The node can only pass a file. A zip's directory is judged here, by the code tha
 cannot read to its end is downloaded, so a damaged archive gets the same refusal wherever it is.
 """
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
-from fleetrecover.etcd.pages import ReadPages, read_meta
+from fleetrecover.etcd.pages import Ranges, ReadPages, read_meta
+from fleetrecover.etcd.recent_writes import WriteChecksum, build_recent_writes, read_recent_writes
 from fleetrecover.shell import snapshots as commands
 from fleetrecover.shell.packed import PackedDatabase, peek_into_database, summarize_database
 from fleetrecover.shell.probes import read_byte_ranges
@@ -18,12 +20,15 @@ from fleetrecover.snapshots.transfer import Content, Progress, build_content, do
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.signals import scratch_directory
 
+_SEARCHED_FOR_LEASES = 4 << 20
+"""The bytes of large values that are fetched from the end of a bare file."""
+
 
 def inspect_node_snapshot(
-    reader: NodeReader, file: commands.SnapshotFile, sha256: str, progress: Progress
+    reader: NodeReader, file: commands.SnapshotFile, sha256: str, progress: Progress, positions: Sequence[str] = ()
 ) -> Content | FormatError:
     """Return the contents of a file with that hash, or why it is no snapshot. Raises FormatError if it cannot be read."""
-    if (content := _read_on_node(reader, file)) is not None:
+    if (content := _read_on_node(reader, file, positions)) is not None:
         return content
     with scratch_directory() as directory:
         download_from_node(
@@ -36,7 +41,7 @@ def inspect_node_snapshot(
             progress=progress,
         )
         try:
-            return extract_and_inspect_db(directory / "file", file.name, directory / "db")
+            return extract_and_inspect_db(directory / "file", file.name, directory / "db", positions=positions)
         except FormatError as error:
             return error
 
@@ -44,12 +49,12 @@ def inspect_node_snapshot(
 def inspect_bare_snapshot(reader: NodeReader, file: commands.SnapshotFile, kind: archive.ArchiveKind) -> Content:
     """Verify a bare file's checksum on the node, and read a few of its pages. That needs no perl, but counts no keys."""
     digest = reader.read(commands.hash_snapshot_file(file.path, file.size))
-    return _read_content(
-        lambda wanted: reader.read(read_byte_ranges(file.path, wanted)),
-        file.name,
-        archive.Unpacked(kind, file.size),
-        digest,
-    )
+
+    def read(wanted: Ranges) -> Sequence[bytes]:
+        return reader.read(read_byte_ranges(file.path, wanted))
+
+    content, db = _read_content(read, file.name, archive.Unpacked(kind, file.size), digest)
+    return replace(content, recent=read_recent_writes(read, db, max_bytes=_SEARCHED_FOR_LEASES))
 
 
 def peek_at_database(reader: NodeReader, file: commands.SnapshotFile) -> bbolt.DbFacts | None:
@@ -77,28 +82,34 @@ def _max_size(declared: archive.Unpacked) -> int:
     return archive.MAX_SIZE if declared.kind is archive.ArchiveKind.GZIP else declared.size
 
 
-def _read_on_node(reader: NodeReader, file: commands.SnapshotFile) -> Content | None:
+def _read_on_node(reader: NodeReader, file: commands.SnapshotFile, positions: Sequence[str]) -> Content | None:
     """Return a file's contents; None if the node cannot tell. Raises FormatError for a zip whose directory is refused."""
     located = _locate_on_node(reader, file)
     if located is None:
         return None
     packed, declared = located
     try:
-        summary = reader.read(summarize_database(packed, _max_size(declared)))
+        summary = reader.read(summarize_database(packed, _max_size(declared), positions))
         # BusyBox's gzip ignores garbage after the stream, which then stands where the size should.
         if summary is None or (summary.size - declared.size) % archive.GZIP_SIZES:
             return None
         if read_meta(summary.pages.read).root != summary.pages.root:  # the node verifies no meta page
             return None
-        content = _read_content(summary.pages.read, file.name, replace(declared, size=summary.size), summary.digest)
+        unpacked = replace(declared, size=summary.size)
+        content, db = _read_content(summary.pages.read, file.name, unpacked, summary.digest)
+        asked = [WriteChecksum(position, summary.asked.get(position)) for position in positions]
+        recent = build_recent_writes(db, summary.last_write, summary.leases, asked)
     except FormatError:
         return None
-    return replace(content, keys=summary.keys)
+    return replace(content, keys=summary.keys, recent=recent)
 
 
-def _read_content(read: ReadPages, name: str, unpacked: archive.Unpacked, digest: commands.Digest) -> Content:
+def _read_content(
+    read: ReadPages, name: str, unpacked: archive.Unpacked, digest: commands.Digest
+) -> tuple[Content, bbolt.DbFacts]:
     checksum = snapshot.Checksum(
         present=snapshot.has_checksum_trailer(unpacked.size), sound=digest.has_valid_checksum, sha256=digest.body
     )
     size = unpacked.size - snapshot.TRAILER if checksum.present else unpacked.size
-    return build_content(unpacked, checksum, bbolt.read_db_facts(read, source=name, size=size, attempts=1))
+    db = bbolt.read_db_facts(read, source=name, size=size, attempts=1)
+    return build_content(unpacked, checksum, db), db

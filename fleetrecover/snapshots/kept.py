@@ -1,274 +1,312 @@
-"""Keep the snapshots with data that a run has given up where the retention of RKE, Rancher or a cron job does not reach.
+"""Keep the snapshots with data that a run has given up, where the retention of RKE, Rancher or a cron job does not reach.
 
-Only our own retention reads the marks. Each marked snapshot of another maker therefore gets a hard link beside the
-snapshot directory, which stays until the operator deletes it. A link shares an overwrite, so a file whose name may be used
-again is copied, as is one that cannot be linked. Copies must not fill the disk, and where none fits, a link has to do.
+Only our own retention reads the marks. Each marked snapshot of another maker therefore gets a place in the directory `kept`,
+without taking new space: a hard link if its name is never written again, or else the file moves there. If `kept` is on another
+file system, files are copied while there is room, and the rest get their place in a hidden folder of the snapshot directory.
 """
 
+import itertools
 import posixpath
-import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
+from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.checks.snapshots import RANCHER_SERIES, RKE_SERIES
-from fleetrecover.diagnosis.advice import format_ssh_line
-from fleetrecover.errors import CommandFailed, RemoteError
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.apply.events import Events
+from fleetrecover.cluster.runs import run_by_id, run_paths
+from fleetrecover.errors import CommandFailed, FormatError, RemoteError
+from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.etcd.recent_writes import read_recent_writes
+from fleetrecover.facts import Survey
 from fleetrecover.language import _, pluralize
 from fleetrecover.model import Host, Transport
-from fleetrecover.next_steps import Advice, as_advice
+from fleetrecover.next_steps import Advice
 from fleetrecover.planning.restore.inputs import are_members_unknown
-from fleetrecover.planning.space import JOIN_MARGIN
-from fleetrecover.remote import probe_hosts
+from fleetrecover.remote import fan_out, probe_hosts
+from fleetrecover.shell import kept as commands
 from fleetrecover.shell.base import Action
-from fleetrecover.shell.kept import (
-    EVICTION_THRESHOLDS,
-    Reserve,
-    copy_snapshot,
-    kept_directory,
-    link_snapshot,
-    read_snapshot_marks,
-)
 from fleetrecover.shell.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
-from fleetrecover.shell.syntax import join
-from fleetrecover.snapshots.catalogue import AgeOrder, SnapshotCopy, has_time_of_day
-from fleetrecover.snapshots.listing import furthest_ahead_clock_time
+from fleetrecover.shell.snapshots import SnapshotDirectory, SnapshotFile
+from fleetrecover.snapshots.attachments import is_zip_of_snapshot_save
+from fleetrecover.snapshots.copies import SnapshotCopy
+from fleetrecover.snapshots.names import format_kept_name, parse_exact_time, strip_kept_prefix
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 
-_RKE_RETENTION = timedelta(hours=72)
-"""The default of RKE's rolling snapshots."""
-_UNDATED_BEHIND = 3
-"""A file without a time in its name may be a new copy of an old snapshot, so it takes this many to end the search."""
-_KEPT, _LINKED = "kept", "linked"
-_STAMPED_NAME = re.compile(rf"({_KEPT}|{_LINKED})-\d{{8}}T\d{{6}}Z-(?P<original>.+)")
+_BEHIND = 3
+"""A file without an exact name may be a new copy of an old snapshot, so it takes this many to end a search."""
+_RECORD = "moved-snapshots"
+"""The file in a run's directory from which its undo moves the snapshots back."""
+
+
+@dataclass(frozen=True)
+class GivenUp:
+    """The revisions that a run gives up. `restored` is the database that a restore installs, on the workstation."""
+
+    lost: Sequence[LostRevisions]
+    restored: Path | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Ahead:
+    """A snapshot with given-up data. `path` has no symbolic link, and `name` is the one by which it is restored."""
+
+    path: str
+    name: str
+    revision: int
+    size: int
+    is_written_once: bool
+    is_inside: bool  # of the snapshot directory
+
+    @property
+    def may_move(self) -> bool:
+        return self.is_inside and not self.is_written_once
 
 
 @dataclass(frozen=True)
 class _Outcome:
-    """A snapshot that is ahead of the cluster. `path` is its link or copy, or "" if it has none.
+    """Where a snapshot is kept. If `directory` is empty, `problem` says why it is not."""
 
-    `problem` says why its data is not safe. With a `path`, it then outlives a deletion, but not an overwrite.
-    """
-
-    file: SnapshotCopy
-    path: str
+    name: str
+    directory: str
     problem: str = ""
 
 
-def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache) -> Advice:
-    """Keep the marked snapshots that are ahead of the cluster, and return the lines about them for a run's ending.
+def describe_coming_moves(survey: Survey, transport: Transport, cache: ReadCache, given_up: GivenUp) -> tuple[str, ...]:
+    """Return the note for the plan of a run that will move snapshots. The run's ending names a host that cannot be read."""
+
+    def list_on_host(host: Host) -> list[str]:
+        keeper = _HostKeeper(survey, transport, cache, host, given_up)
+        try:
+            listed = keeper.store.read_directory()
+            # Files with exact names never move, so the plan need not wait for them to be read.
+            ahead = keeper.find_ahead(
+                listed, lambda file, lost: file.mtime > lost.since and not parse_exact_time(file.name)
+            )
+        except StoreError, FormatError:
+            return []
+        return [each.name for each in ahead if each.may_move]
+
+    found = probe_hosts(
+        [node.host for node in survey.nodes if node.is_accessible], list_on_host, timeout=bounds.SNAPSHOTS
+    )
+    names = sorted({name for each in found.values() if isinstance(each, list) for name in each})
+    if not names:
+        return ()
+    note = _(
+        "snapshots with the data that is given up will move to {directory}, so that no job overwrites them: {names}. "
+        "An undo moves them back",
+        directory=commands.kept_directory(survey.fleet.etcd.snapshots),
+        names=_abbreviate(names),
+    )
+    return (note,)
+
+
+def keep_marked_snapshots(
+    survey: Survey, transport: Transport, cache: ReadCache, run: str, given_up: GivenUp
+) -> Advice:
+    """Keep the snapshots that a run has marked and given up, and return the lines about them for its ending.
 
     A failure is part of the text, because the cluster is back all the same.
     """
 
     def keep_on_host(host: Host) -> list[_Outcome] | str:
         try:
-            return _keep_files(survey, transport, host, _find_unkept_ahead(survey, transport, cache, host))
-        except StoreError as error:
+            return _HostKeeper(survey, transport, cache, host, given_up).keep_marked(run)
+        except (StoreError, FormatError) as error:
             return error.message
 
     hosts = [node.host for node in survey.nodes if node.is_accessible]
-    lines: list[Advice | str] = []
+    lines: list[str] = []
     for node, found in probe_hosts(hosts, keep_on_host, timeout=bounds.SNAPSHOTS).items():
         if isinstance(found, list):
-            lines += _describe_outcomes(survey, node, found)
+            lines += _describe_outcomes(node, found)
             continue
-        lines.append(
-            Advice(
-                facts=(
-                    _(
-                        "The snapshots on {node} could not be read, so their maker may delete one with newer data: {reason}",
-                        node=node,
-                        reason=found.reason if isinstance(found, RemoteError) else found,
-                    ),
-                )
-            )
-        )
-    return as_advice(*lines)
-
-
-def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, host: Host) -> Iterator[SnapshotCopy]:
-    """Yield a host's marked snapshots that are ahead, newest first. Raises StoreError, RemoteError."""
-    snapshots = survey.fleet.etcd.snapshots
-    marks: dict[str, list[LostRevisions]] = {}
-    for name, lost in NodeReader(host, transport).read(read_snapshot_marks(SchedulePaths(snapshots))):
-        if not name.startswith(PREFIX):  # the schedule reads the marks
-            marks.setdefault(name, []).append(lost)
-    if not marks:
-        return
-    # Only the revision matters, so no file is verified.
-    store = HostStore(
-        host, transport, snapshots, cache=cache, above=ANY_REVISION, now=furthest_ahead_clock_time(survey)
-    )
-    listed = store.read_directory()
-    kept = {(file.size, file.mtime, file.name) for file in listed.files if file.is_kept}
-    # A link that was overwritten has the new size and time too, but the old time in its name.
-    unkept = tuple(
-        file
-        for file in listed.files
-        if file.name in marks
-        and not file.is_kept
-        and (file.size, file.mtime, _kept_name(file.name, file.mtime)) not in kept
-    )
-    seen: set[str] = set()
-    for order in AgeOrder:
-        opened = store.open_newest(replace(listed, files=unkept), len(unkept), order)
-        for file in _take_while_ahead(survey, opened, marks):
-            if file.path not in seen:
-                seen.add(file.path)
-                yield file
-
-
-def _take_while_ahead(
-    survey: Survey, newest_first: Iterable[SnapshotCopy], marks: Mapping[str, Sequence[LostRevisions]]
-) -> Iterator[SnapshotCopy]:
-    behind = 0
-    for file in newest_first:
-        if file.revision is None or are_members_unknown(survey, file.members):
-            continue
-        if any(file.revision in lost for lost in marks[file.name]):
-            yield file
-            continue
-        behind += 1
-        if has_time_of_day(file.name) or behind == _UNDATED_BEHIND:
-            return  # the rest is older, and reading years of snapshots would delay the ending
-
-
-def _kept_name(name: str, mtime: float, prefix: str = _KEPT) -> str:
-    """A job may use a name without a time again, which must then still mean its new snapshot."""
-    return name if has_time_of_day(name) else f"{prefix}-{datetime.fromtimestamp(mtime, UTC):%Y%m%dT%H%M%SZ}-{name}"
-
-
-def shares_overwrites(kept: SnapshotCopy) -> bool:
-    """Return whether a kept file is a link to a name that its job may write again, or has written again."""
-    stamped = _STAMPED_NAME.fullmatch(kept.name)
-    return stamped is not None and kept.name != _kept_name(stamped["original"], kept.mtime)
-
-
-def _keep_files(survey: Survey, transport: Transport, host: Host, files: Iterable[SnapshotCopy]) -> list[_Outcome]:
-    """Link or copy each file before the next is read, because the run may be interrupted. Raises RemoteError."""
-    directory, node = kept_directory(survey.fleet.etcd.snapshots), survey.node(host.name)
-
-    def try_action(action: Action) -> str:
-        try:
-            run_action_or_raise(transport, host, action)
-        except CommandFailed as error:
-            return error.reason
-        return ""
-
-    def path_of(file: SnapshotCopy, prefix: str = _KEPT) -> str:
-        return posixpath.join(directory, _kept_name(file.name, file.mtime, prefix))
-
-    def try_copy(file: SnapshotCopy, *, percent: int = 0, spares_pods: bool = False) -> str:
-        etcd_dirs = _list_etcd_directories(node, unknown=directory)
-        reserve = Reserve(file.db_size + JOIN_MARGIN, min(file.size, JOIN_MARGIN), etcd_dirs, percent, spares_pods)
-        return try_action(copy_snapshot(file.path, path_of(file), file.size, reserve))
-
-    outcomes: list[_Outcome] = []
-    unlinked: list[SnapshotCopy] = []
-    highest_copied = 0
-    for file in files:
-        if has_time_of_day(file.name):
-            if try_action(link_snapshot(file.path, path_of(file))):
-                unlinked.append(file)
-            else:
-                outcomes.append(_Outcome(file, path_of(file)))
-            continue
-        # Of the files that a job may overwrite tonight, the one with the most data is worth an eviction.
-        revision = file.revision or 0
-        if problem := try_copy(file, spares_pods=revision <= highest_copied):
-            link = path_of(file, _LINKED)
-            outcomes.append(_Outcome(file, "" if try_action(link_snapshot(file.path, link)) else link, problem))
-        else:
-            highest_copied = max(highest_copied, revision)
-            outcomes.append(_Outcome(file, path_of(file)))
-    for file in unlinked:
-        problem = try_copy(file, percent=max(EVICTION_THRESHOLDS))
-        outcomes.append(_Outcome(file, "" if problem else path_of(file), problem))
-    return outcomes
-
-
-def _list_etcd_directories(node: NodeFacts, *, unknown: str) -> tuple[str, ...]:
-    """Return the directories that etcd writes to. If they were not seen, etcd may share the disk of `unknown`."""
-    if node.data is None:
-        return (unknown,)
-    return (node.data.real, node.data.wal) if node.data.wal else (node.data.real,)
-
-
-def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) -> list[Advice | str]:
-    directory = kept_directory(survey.fleet.etcd.snapshots)
-    kept = [each for each in outcomes if not each.problem]
-    linked = [each for each in outcomes if each.problem and each.path]
-    failed = [each for each in outcomes if not each.path]
-    lines: list[Advice | str] = []
-    if kept:
-        lines.append(
-            Advice(
-                facts=(
-                    _(
-                        "{node} has {snapshots} with data that the cluster has given up: {names}. That data stays in "
-                        "{directory} until you delete it there.",
-                        node=node,
-                        snapshots=pluralize(len(kept), "snapshot"),
-                        directory=directory,
-                        names=_abbreviate([posixpath.basename(each.path) for each in kept]),
-                    ),
-                )
-            )
-        )
-    if linked:
-        lines.append(
-            Advice(
-                facts=(
-                    _(
-                        "{node} has {snapshots} with data that the cluster has given up, and no copy was made ({reason}): "
-                        "{names}. A hard link in {directory} protects that data from a deletion, but not from an overwrite. "
-                        "If a job writes such a name again, copy the file to another disk first.",
-                        node=node,
-                        snapshots=pluralize(len(linked), "snapshot"),
-                        reason=linked[0].problem,
-                        directory=directory,
-                        names=_abbreviate([each.file.name for each in linked]),
-                    ),
-                )
-            )
-        )
-    if failed:
-        oldest = min(failed, key=lambda each: each.file.time)
-        copy = join(["cp", "-p", *(each.file.path for each in failed), directory])
         lines.append(
             _(
-                "{node} has {snapshots} with data that the cluster has given up: {names}. That data could not be kept "
-                "({reason}). {expiry} To keep that data, remove that cause and run `{command}`",
+                "The snapshots on {node} could not be read, so their maker may delete one with newer data: {reason}",
                 node=node,
-                snapshots=pluralize(len(failed), "snapshot"),
-                names=_abbreviate([each.file.name for each in failed]),
-                reason=oldest.problem,
-                expiry=_describe_expiry(oldest.file),
-                command=format_ssh_line(survey.fleet, survey.fleet.host(node), copy),
+                reason=found.reason if isinstance(found, RemoteError) else found,
             )
         )
-    return lines
+    return Advice(facts=tuple(lines))
+
+
+def move_kept_snapshots_back(survey: Survey, transport: Transport, events: Events, run: str) -> None:
+    """Return the snapshots that an undone run has moved to their names, unless a new file has taken one."""
+
+    def move_on_host(host: Host) -> None:
+        record = run_paths(survey.node(host.name), run).path_of(_RECORD)
+        run_action_or_raise(transport, host, commands.move_snapshots_back(record))
+
+    hosts = [node.host for node, __ in run_by_id(survey, run).dirs if node.is_accessible]
+    for name, result in fan_out(hosts, move_on_host).items():
+        if isinstance(result, RemoteError):
+            events.note(_("{node}: a kept snapshot was not moved back: {reason}", node=name, reason=result.reason))
+
+
+@dataclass(frozen=True)
+class _HostKeeper:
+    """Finds and keeps one host's snapshots. Its methods raise StoreError, FormatError and RemoteError."""
+
+    survey: Survey
+    transport: Transport
+    cache: ReadCache
+    host: Host
+    given_up: GivenUp
+
+    @property
+    def store(self) -> HostStore:
+        """Only the revision matters, so it verifies no file."""
+        return HostStore(
+            self.host, self.transport, self.survey.fleet.etcd.snapshots, cache=self.cache, above=ANY_REVISION
+        )
+
+    def keep_marked(self, run: str) -> list[_Outcome]:
+        snapshots = self.survey.fleet.etcd.snapshots
+        marks = NodeReader(self.host, self.transport).read(commands.read_snapshot_marks(SchedulePaths(snapshots)))
+        marked = {(name, lost.low, lost.high) for name, lost in marks if not name.startswith(PREFIX)}
+        if not marked:
+            return []
+        listed = self.store.read_directory()
+        # An earlier run's mark does not count, because its name may have a current snapshot by now.
+        ahead = self.find_ahead(listed, lambda file, lost: (file.name, lost.low, lost.high) in marked)
+        record = run_paths(self.survey.node(self.host.name), run).path_of(_RECORD)
+        taken = {file.name for file in listed.files if file.is_kept}
+        outcomes = []
+        for file in ahead:
+            names = (format_kept_name(file.name, file.revision, number) for number in itertools.count(1))
+            name = next(each for each in names if each not in taken)
+            taken.add(name)
+            outcomes.append(self._keep(file, name, listed.real, record))
+        return outcomes
+
+    def find_ahead(
+        self, listed: SnapshotDirectory, applies: Callable[[SnapshotFile, LostRevisions], bool]
+    ) -> list[_Ahead]:
+        """Return the files with given-up data that are not kept yet, the highest revision first."""
+        ranges = {
+            file: [lost for lost in self.given_up.lost if applies(file, lost)]
+            for file in listed.files
+            if not file.is_kept and not file.name.startswith(PREFIX)  # the schedule reads the marks
+        }
+        files = [file for file in ranges if ranges[file]]
+        by_time = sorted(
+            files, key=lambda file: parse_exact_time(file.name) or datetime.fromtimestamp(file.mtime, UTC), reverse=True
+        )
+        # A copy changes a file's time, so the names give a second order.
+        by_name = sorted(
+            (file for file in files if not parse_exact_time(file.name)), key=lambda file: file.name, reverse=True
+        )
+        kept = [file for file in listed.files if file.is_kept]
+        twins = {(strip_kept_prefix(file.name), file.size, file.mtime) for file in kept}
+        found: dict[str, _Ahead] = {}
+        for copy in dict.fromkeys(
+            itertools.chain(*(self._take_while_ahead(each, ranges) for each in (by_time, by_name)))
+        ):
+            ahead = self._resolve(copy, listed.real)
+            if (ahead.name, copy.size, copy.mtime) not in twins and ahead.path not in {file.path for file in kept}:
+                found.setdefault(ahead.path, ahead)
+        return sorted(found.values(), key=lambda each: each.revision, reverse=True)
+
+    def _take_while_ahead(
+        self, newest_first: Iterable[SnapshotFile], ranges: dict[SnapshotFile, list[LostRevisions]]
+    ) -> Iterator[SnapshotCopy]:
+        behind = 0
+        for file in newest_first:
+            copy = self.store.inspect_file(file)
+            if copy.revision is None or are_members_unknown(self.survey, copy.members):
+                continue
+            lost = next((each for each in ranges[file] if copy.revision in each), None)
+            if lost is not None and not self._is_copy_of_earlier(file, lost):
+                yield copy
+                continue
+            behind += 1
+            if behind == _BEHIND or parse_exact_time(file.name):
+                return  # the rest is older, and reading years of snapshots would delay the run
+
+    def _is_copy_of_earlier(self, file: SnapshotFile, lost: LostRevisions) -> bool:
+        """Return whether a file only looks like a wiped cluster's, because it was written after the restored snapshot."""
+        if lost.since < 0:  # the range is above the restored revision
+            return False
+        if lost.since == 0:  # the restored snapshot has no time, so nothing shows that the file is later
+            return True
+        copy = replace(self.store, above=None).inspect_file(file)
+        if copy.taken is not None and copy.taken.timestamp() <= lost.since:
+            return True
+        if copy.recent.last is None or self.given_up.restored is None:
+            return False
+        with self.given_up.restored.open("rb") as database:
+            read = snapshot.file_range_reader(database)
+            restored = read_recent_writes(read, bbolt.read_db_facts(read, attempts=1), [copy.recent.last.position])
+        return copy.recent.last in restored.asked
+
+    def _resolve(self, file: SnapshotCopy, directory: str) -> _Ahead:
+        """A symbolic link's target is judged by its own name, since that is the name which a job writes."""
+        path = NodeReader(self.host, self.transport).read(commands.resolve_path(file.path))
+        folder, own_name = posixpath.split(path)
+        target = replace(file, path=path, name=own_name)
+        is_exact = parse_exact_time(own_name) is not None
+        return _Ahead(
+            path=path,
+            name=own_name if folder == directory else file.name,
+            revision=file.revision or 0,
+            size=file.size,
+            is_written_once=is_exact or is_zip_of_snapshot_save(self.host, self.transport, target),
+            is_inside=posixpath.commonpath([path, directory]) == directory,
+        )
+
+    def _keep(self, file: _Ahead, name: str, directory: str, record: str) -> _Outcome:
+        """Try each way to keep a file, until one works."""
+        kept = posixpath.join(commands.kept_directory(self.survey.fleet.etcd.snapshots), name)
+        hidden = posixpath.join(directory, commands.HIDDEN_FOLDER, name)
+        copy = (kept, commands.copy_snapshot(file.path, kept, file.size))
+        ways: list[tuple[str, Action]]
+        if not file.is_inside:  # it belongs to whoever has put it there
+            ways = [copy]
+        elif file.is_written_once:  # its maker's own restore needs it in place
+            ways = [(kept, commands.link_snapshot(file.path, kept)), copy]
+            ways.append((hidden, commands.link_snapshot(file.path, hidden)))
+        else:
+            ways = [(kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True)), copy]
+            ways.append((hidden, commands.move_snapshot(file.path, hidden, record)))
+        problem = ""
+        for target, action in ways:
+            try:
+                run_action_or_raise(self.transport, self.host, action)
+            except CommandFailed as error:
+                problem = error.reason
+            else:
+                return _Outcome(file.name, posixpath.dirname(target))
+        return _Outcome(file.name, "", problem)
+
+
+def _describe_outcomes(node: str, outcomes: Sequence[_Outcome]) -> Iterator[str]:
+    for directory in dict.fromkeys(each.directory for each in outcomes):
+        there = [each for each in outcomes if each.directory == directory]
+        count, names = pluralize(len(there), "snapshot"), _abbreviate([each.name for each in there])
+        if directory:
+            yield _(
+                "{node} has {snapshots} with data that the cluster has given up: {names}. That data stays in "
+                "{directory} until you delete it there.",
+                node=node,
+                snapshots=count,
+                directory=directory,
+                names=names,
+            )
+        else:
+            yield _(
+                "{node} has {snapshots} with data that the cluster has given up: {names}. That data could not be kept "
+                "({reason}). Copy it to another disk before the retention of RKE, Rancher or your own job deletes it.",
+                node=node,
+                snapshots=count,
+                names=names,
+                reason=there[0].problem,
+            )
 
 
 def _abbreviate(names: Sequence[str]) -> str:
     return ", ".join(names if len(names) <= 3 else [names[0], "…", names[-1]])
-
-
-def _describe_expiry(file: SnapshotCopy) -> str:
-    """Say when a file's maker deletes it. The makers' settings are not read, so this is by their defaults."""
-    if RKE_SERIES.fullmatch(file.name):
-        due = file.time + _RKE_RETENTION
-        return _(
-            "With its default retention, RKE deletes {name} after {time:%Y-%m-%d %H:%M} UTC.", name=file.name, time=due
-        )
-    if RANCHER_SERIES.fullmatch(file.name):
-        return _(
-            "With its default retention, Rancher deletes {name} once there are six newer snapshots.", name=file.name
-        )
-    return _("The job that wrote {name} may delete it on its next run.", name=file.name)

@@ -1,82 +1,94 @@
-"""Resolve `latest` in a bucket, whose listing shows neither whose an object is nor whether it is intact."""
+"""Which snapshot is the latest. `restore latest`, the advice of `recover` and `snapshot list` all ask `find_latest`. Pure."""
 
-from dataclasses import replace
-from pathlib import Path
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from enum import Enum, auto
 
-from fleetrecover.apply.events import Events
-from fleetrecover.errors import FormatError, InputError, Refused
-from fleetrecover.facts import Survey
-from fleetrecover.language import _
-from fleetrecover.planning.restore.inputs import are_members_unknown
-from fleetrecover.snapshots.archive import strip_archive_suffix
-from fleetrecover.snapshots.bucket import BucketStore
-from fleetrecover.snapshots.catalogue import (
-    Catalogue,
-    SnapshotCopy,
-    SnapshotRow,
-    SnapshotState,
-    is_series_of_one_cluster,
-    select_snapshot,
-    series_of_name,
-)
-from fleetrecover.snapshots.store import StoreError, fetch_and_unpack_copy
-from fleetrecover.snapshots.transfer import Obtained
+from fleetrecover.snapshots.copies import AHEAD, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.names import series_of_name
+from fleetrecover.snapshots.newest import RIVALS, open_newest_snapshots
 
-_LATEST = "latest"
-_FOREIGN = _("its members are another cluster's")
+END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
 
 
-def is_unread_latest(row: SnapshotRow, wanted: str) -> bool:
-    """Return whether `wanted` has selected an object only for its time."""
-    file = row.first_copy
-    is_by_time = wanted == _LATEST and strip_archive_suffix(file.name) != _LATEST
-    return is_by_time and file.is_in_bucket and file.state is SnapshotState.NOT_READ
+class WriteFate(Enum):
+    """What a snapshot has in the place of another's last write."""
+
+    CONTAINED = auto()  # the same write, so it continues that history
+    REPLACED = auto()  # another write, or none although nothing was compacted: the histories differ
+    COMPACTED = auto()  # nothing, which proves nothing
+    UNKNOWN = auto()  # it was not looked up
 
 
-def fetch_latest_of_cluster(
-    catalogue: Catalogue, survey: Survey, bucket: BucketStore, directory: Path, events: Events
-) -> Obtained | SnapshotRow:
-    """Fetch the cluster's latest intact object, or return the row of a later snapshot that is stored elsewhere.
+@dataclass(frozen=True)
+class Latest:
+    """The intact snapshot with the highest revision. It is the latest unless it has `rivals`, which may have come after it."""
 
-    Raises InputError if there is neither. Raises Refused if an object cannot be downloaded, since it may be the latest.
+    row: SnapshotRow
+    rivals: tuple[SnapshotRow, ...] = ()  # the youngest first
+
+    @property
+    def choices(self) -> tuple[SnapshotRow, ...]:
+        """The snapshots between which the operator has to choose, if there are two."""
+        return (self.row, *self.rivals[:1])
+
+
+def find_latest(rows: Sequence[SnapshotRow]) -> Latest | None:
+    """Return the cluster's latest intact snapshot, and the rivals that it is not shown to come after. None without one.
+
+    A cluster that was rebuilt and one that was wiped by accident leave the same files, and need opposite answers.
     """
-    row = select_snapshot(catalogue, _LATEST)
-    while is_unread_latest(row, _LATEST):
-        try:
-            fetched = _fetch_if_ours_and_intact(bucket, row.first_copy, survey, directory)
-        except StoreError as error:
-            raise Refused.with_nothing_changed(error.message, hint=error.hint) from error
-        if isinstance(fetched, Obtained):
-            return fetched
-        events.note(_("skipped {path}: {reason}", path=row.first_copy.path, reason=fetched))
-        catalogue = replace(catalogue, rows=tuple(other for other in catalogue.rows if other is not row))
-        if fetched is _FOREIGN and is_series_of_one_cluster(row.first_copy.name):
-            catalogue = _without_unread_objects(catalogue, series_of_name(row.first_copy.name))
-        try:
-            row = select_snapshot(catalogue, _LATEST)
-        except InputError as error:
-            raise InputError(
-                _("no intact snapshot has a member with this cluster's ids or addresses"),
-                hint=_("to restore onto new hosts, give a name from `fleetrecover snapshot list`"),
-            ) from error
-    return row
+    compared = _select_compared(rows)
+    if not compared:
+        return None
+    highest = max(compared, key=lambda row: (row.revision, row.time, row.written, row.names[0]))
+    rivals = [row for row in compared if row is not highest and not _comes_after(highest, row)]
+    # An object that could not be downloaded may have any data, but none from after its upload.
+    unread = [row for row in rows if row.state is SnapshotState.NOT_READ and row.first_copy.reason]
+    rivals += [row for row in unread if highest.taken is None or highest.taken < row.time]
+    return Latest(highest, tuple(sorted(rivals, key=lambda row: (row.time, row.revision), reverse=True)))
 
 
-def _without_unread_objects(catalogue: Catalogue, series: str) -> Catalogue:
-    rows = [
-        row for row in catalogue.rows if not (is_unread_latest(row, _LATEST) and series_of_name(row.names[0]) == series)
-    ]
-    return replace(catalogue, rows=tuple(rows))
+def _select_compared(rows: Sequence[SnapshotRow]) -> list[SnapshotRow]:
+    """Return the intact rows that a search for the latest opens. `snapshot list` opens more, and must agree with it."""
+    intact = [row for row in rows if row.is_intact]
+    by_place: dict[str, list[SnapshotCopy]] = {}
+    for row in intact:
+        for place in row.places:
+            by_place.setdefault(place, []).append(next(file for file in row.files if file.location == place))
+    opened = {
+        file
+        for files in by_place.values()
+        for file in open_newest_snapshots(files, END_OF_TIME, lambda file: file, RIVALS, seeks_latest=True)
+    }
+    return [row for row in intact if not opened.isdisjoint(row.files)]
 
 
-def _fetch_if_ours_and_intact(
-    bucket: BucketStore, file: SnapshotCopy, survey: Survey, directory: Path
-) -> Obtained | str:
-    """Return the object, ready for a restore, or the reason to skip it. Raises StoreError."""
-    if are_members_unknown(survey, bucket.read_members_from_metadata(file)):
-        return _FOREIGN
-    try:
-        fetched = fetch_and_unpack_copy(bucket, file, directory)
-    except (FormatError, Refused) as error:
-        return error.problem
-    return _FOREIGN if are_members_unknown(survey, fetched.content.members) else fetched
+def _comes_after(row: SnapshotRow, rival: SnapshotRow) -> bool:
+    """Return whether a snapshot is shown to come after one that has no higher revision."""
+    last_write = find_last_write_of(rival, within=row)
+    if last_write is WriteFate.CONTAINED:
+        return True
+    if row.taken is not None and rival.taken is not None:
+        return row.taken >= rival.taken
+    # The content says nothing. A copy changes a file's time and a job may repeat its names, so neither may disagree.
+    sorts_before = any(
+        name < other and series_of_name(name) == series_of_name(other) for name in row.names for other in rival.names
+    )
+    return last_write is WriteFate.COMPACTED and row.written >= rival.written and not sorts_before
+
+
+def find_last_write_of(earlier: SnapshotRow, *, within: SnapshotRow) -> WriteFate:
+    """Return what has become of a snapshot's last write in one that has no lower revision."""
+    last, recent = earlier.first_copy.recent.last, within.first_copy.recent
+    if last is None:
+        return WriteFate.COMPACTED
+    known = (write for write in (recent.last, *recent.asked) if write is not None and write.position == last.position)
+    found = next(known, None)
+    if found is None:
+        return WriteFate.UNKNOWN
+    if found == last:
+        return WriteFate.CONTAINED
+    is_compacted = found.checksum is None and last.revision <= recent.compacted
+    return WriteFate.COMPACTED if is_compacted else WriteFate.REPLACED

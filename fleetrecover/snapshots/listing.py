@@ -2,7 +2,7 @@
 
 import os
 import posixpath
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -23,14 +23,17 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.shell import snapshots as commands
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore
-from fleetrecover.snapshots.catalogue import (
-    S3,
-    Catalogue,
-    LatestData,
-    SnapshotCopy,
-    make_catalogue,
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData, make_catalogue
+from fleetrecover.snapshots.copies import S3, SnapshotCopy, SnapshotRow
+from fleetrecover.snapshots.latest import find_latest
+from fleetrecover.snapshots.store import (
+    HostStore,
+    SnapshotStore,
+    StoreError,
+    list_local_snapshots,
+    look_up_writes,
+    store_of,
 )
-from fleetrecover.snapshots.store import HostStore, StoreError, list_local_snapshots
 from fleetrecover.snapshots.transfer import Progress, ignore_progress
 from fleetrecover.snapshots.verified import VerifiedSnapshots
 from fleetrecover.survey.cache import ReadCache
@@ -53,6 +56,7 @@ def list_snapshots(
     losses: bool = True,
     above: int | None = None,
     assumes_intact: bool = False,
+    seeks_latest: bool = False,
 ) -> Catalogue:
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
@@ -60,7 +64,8 @@ def list_snapshots(
     `cache` is that survey's cache. With `newest`, each node's files are inspected until that many are undamaged. Of the
     bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
     on the nodes is opened. A file that was found intact before is not opened again, and a node's file with a revision up to
-    `above` is not checked. With `assumes_intact`, a node's file may be listed as intact without a check.
+    `above` is not checked. With `assumes_intact`, a node's file may be listed as intact without a check. With `seeks_latest`,
+    everything is read that `find_latest` needs.
     """
     reads = cache or ReadCache()
     cut: set[str] = set()
@@ -80,6 +85,7 @@ def list_snapshots(
                 cut=cut,
                 above=above,
                 assumes_intact=assumes_intact,
+                seeks_latest=seeks_latest,
                 now=now,
             )
             return store.files(newest)
@@ -88,6 +94,7 @@ def list_snapshots(
 
     files: list[SnapshotCopy] = []
     problems: list[tuple[str, str]] = []
+    bucket = None
     with VerifiedSnapshots.of_cluster(fleet.cluster) as verified:
         for name, value in probe_hosts(fleet.hosts, partial(list_on_host, verified), timeout=bounds.SNAPSHOTS).items():
             if isinstance(value, RemoteError):
@@ -98,7 +105,7 @@ def list_snapshots(
                 files += value
         if fleet.s3 is not None:
             bucket = BucketStore(fleet.s3, progress, transport, downloads=downloads, verified=verified)
-            uploads, problem = _list_bucket(bucket, survey, newest, files)
+            uploads, problem = _list_bucket(bucket, survey, newest, files, seeks_latest=seeks_latest)
             files += uploads
             problems += [(bucket.name, problem)] if problem else []
     if fleet.etcd.distribution:  # the notes say what RKE's own restore would not find
@@ -117,18 +124,46 @@ def list_snapshots(
         if survey is not None and losses and (files or newest is None)
         else None
     )
+    if seeks_latest:
+        stores = partial(
+            store_of, hosts=hosts_by_name(fleet.hosts), transport=transport, progress=progress, bucket=bucket
+        )
+        files = _compare_with_rivals(make_catalogue(files, now=now).rows, stores)
     return replace(make_catalogue(files, best, problems, now), cut=tuple(sorted(cut)))
 
 
+def _compare_with_rivals(
+    rows: Sequence[SnapshotRow], stores: Callable[[SnapshotCopy], SnapshotStore]
+) -> list[SnapshotCopy]:
+    """Return the rows' files, with the writes looked up that may settle which is the latest. Times usually settle it."""
+    latest = find_latest(rows)
+    if latest is not None and latest.rivals:
+        compared = look_up_writes(stores(latest.row.first_copy), latest.row, latest.rivals)
+        rows = [compared if row is latest.row else row for row in rows]
+        latest = find_latest(rows)
+    # The operator is shown the number of a rival's keys, which a large bare file has not told yet.
+    for rival in latest.rivals[:1] if latest is not None else ():
+        if rival.is_intact and rival.first_copy.keys is None:
+            rows = [look_up_writes(stores(row.first_copy), row, ()) if row is rival else row for row in rows]
+    return [file for row in rows for file in row.files]
+
+
 def _list_bucket(
-    bucket: BucketStore, survey: Survey | None, newest: int | None, on_nodes: Sequence[SnapshotCopy]
+    bucket: BucketStore,
+    survey: Survey | None,
+    newest: int | None,
+    on_nodes: Sequence[SnapshotCopy],
+    *,
+    seeks_latest: bool,
 ) -> tuple[list[SnapshotCopy], str]:
     """Return the bucket's snapshots, and why some or all of them were not listed."""
     try:
         if survey is None or newest is None:
             return bucket.files(newest), ""
-        names = [file.name for file in on_nodes if file.members and not are_members_unknown(survey, file.members)]
-        return bucket.search_for_cluster(survey, newest, names)
+        own = [file for file in on_nodes if not are_members_unknown(survey, file.members)]
+        names = [file.name for file in own if file.members]
+        rivals = [row.first_copy for row in make_catalogue(own).rows if row.is_intact] if seeks_latest else None
+        return bucket.search_for_cluster(survey, newest, names, rivals)
     except StoreError as error:
         return [], error.summary
 
@@ -246,6 +281,7 @@ def _is_path_of_snapshot(path: str, file: SnapshotCopy, directory: str) -> bool:
     return posixpath.dirname(name_or_path) in folders and posixpath.basename(name_or_path) in (
         file.name,
         strip_archive_suffix(file.name),
+        file.original_name,
     )
 
 

@@ -10,7 +10,9 @@ from fleetrecover.apply.events import Events
 from fleetrecover.cluster.bumps import bump_proofs_in_effect
 from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.lineage import is_original_data, list_run_backups
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import run_by_id, run_paths
+from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
@@ -27,8 +29,9 @@ from fleetrecover.shell.schedule import (
     record_installed_data,
 )
 from fleetrecover.shell.snapshots import glance_at_snapshot_dir
-from fleetrecover.snapshots.catalogue import SnapshotRow
-from fleetrecover.snapshots.kept import keep_marked_snapshots
+from fleetrecover.snapshots.copies import SnapshotRow
+from fleetrecover.snapshots.findings import SNAPSHOT_AHEAD
+from fleetrecover.snapshots.kept import GivenUp, describe_coming_moves, keep_marked_snapshots
 from fleetrecover.snapshots.schedule import ScheduleRow, run_action_or_raise
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
@@ -74,6 +77,13 @@ def _list_skipped_revisions(survey: Survey) -> list[LostRevisions]:
     return [LostRevisions(each.revision, each.served_revision) for each in bump_proofs_in_effect(survey.nodes, cluster)]
 
 
+def list_revisions_lost_by_restore(chosen: ChosenSnapshot) -> list[LostRevisions]:
+    """Return the revisions above the restored one, and those below it in files that were written later."""
+    # Its last Leases are a little older than the snapshot, and than the other hosts' files of the same round.
+    since = max(chosen.taken or 0, chosen.named_at or 0)
+    return [LostRevisions(chosen.revision), LostRevisions(0, chosen.revision, since=int(since))]
+
+
 def mark_snapshots_ahead_of_restore(
     survey: Survey, transport: Transport, events: Events, chosen: ChosenSnapshot, *, run: str = ""
 ) -> None:
@@ -81,7 +91,7 @@ def mark_snapshots_ahead_of_restore(
 
     The marks are also recorded in the directory of `run`, for its undo.
     """
-    lost = [LostRevisions(chosen.revision), LostRevisions(0, chosen.revision, since=int(chosen.taken or 0))]
+    lost = list_revisions_lost_by_restore(chosen)
     _mark_on_hosts(survey, transport, events, [node.host for node in survey.nodes if node.reachable], lost, run)
 
 
@@ -105,6 +115,19 @@ def release_marks_of_undone_restore(survey: Survey, transport: Transport, events
             events.note(_("{node}: its snapshots stay marked as ahead: {reason}", node=name, reason=result.reason))
 
 
+def describe_moves_of_recovery(
+    survey: Survey, transport: Transport, cache: ReadCache, diagnosis: Diagnosis, options: RecoverOptions
+) -> tuple[str, ...]:
+    """Return the note for the plan of a recovery that raises the revision, if it will move snapshots."""
+    # The diagnosis has compared the snapshots with the best data, so only another survivor needs a second look.
+    is_any_ahead = any(finding.code == SNAPSHOT_AHEAD.code for finding in diagnosis.findings)
+    if diagnosis.choice is None or not (is_any_ahead or options.survivor):
+        return ()
+    survivor = survey.node(diagnosis.choice.survivor)
+    known = survivor.status or survivor.db
+    return describe_coming_moves(survey, transport, cache, GivenUp([LostRevisions(known.revision if known else 0)]))
+
+
 def mark_snapshots_ahead_of_recovery(
     survey: Survey, transport: Transport, events: Events, run: str, *, cache: ReadCache | None = None
 ) -> Advice:
@@ -121,7 +144,7 @@ def mark_snapshots_ahead_of_recovery(
     marked = _mark_on_hosts(survey, transport, events, hosts, lost)
     if all(name.startswith(PREFIX) for name in marked):  # the schedule reads the marks
         return NO_ADVICE
-    return keep_marked_snapshots(survey, transport, cache or ReadCache())
+    return keep_marked_snapshots(survey, transport, cache or ReadCache(), run, GivenUp(lost))
 
 
 def _record_data_installed_by_run(survey: Survey, transport: Transport, events: Events, run: str) -> None:

@@ -1,10 +1,10 @@
 """`snapshot prune`: delete the old snapshots of each series, on all nodes and in the bucket."""
 
 import re
-from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from datetime import datetime, timedelta
+from functools import partial
 from itertools import combinations, pairwise
 
 from fleetrecover.checks.snapshots import OLDEST, RANCHER_SERIES, RKE_SERIES
@@ -19,26 +19,16 @@ from fleetrecover.shell.schedule import PREFIX, SchedulePaths, mark_named_snapsh
 from fleetrecover.shell.snapshots import CLOCK_SKEW
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.bucket import BucketStore
-from fleetrecover.snapshots.catalogue import (
-    K3S_PREFIX,
-    AgeOrder,
-    Catalogue,
-    SnapshotCopy,
-    SnapshotRow,
-    SnapshotState,
-    age_sort_key,
-    has_time_of_day,
-    is_series_of_one_cluster,
-    make_catalogue,
-    parse_time_in_name,
-    series_of_name,
-)
-from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
+from fleetrecover.snapshots.catalogue import Catalogue, make_catalogue
+from fleetrecover.snapshots.copies import AHEAD, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.listing import furthest_ahead_clock_time, hosts_by_name, list_snapshots
 from fleetrecover.snapshots.marks import Marks, collect_marks
+from fleetrecover.snapshots.names import K3S_PREFIX, is_series_of_one_cluster, series_of_name
 from fleetrecover.snapshots.permissions import refuse_shared_directories, require_snapshot_dir_access
 from fleetrecover.snapshots.schedule_options import FIRST_SCHEDULE
-from fleetrecover.snapshots.store import HostStore, StoreError, fetch_and_inspect
+from fleetrecover.snapshots.store import HostStore, SnapshotStore, StoreError, fetch_and_inspect, store_of
 from fleetrecover.snapshots.transfer import Progress
+from fleetrecover.snapshots.wipes import find_snapshots_before_wipes
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.util.timestamps import parse_iso_timestamp
 
@@ -49,6 +39,8 @@ _SERIES = {"rke": RKE_SERIES, "rancher": RANCHER_SERIES, "save": _UNNAMED_SAVE}
 """The generated names, apart from the schedule's."""
 _OURS = "fleetrecover"
 _NO_MARKS = Marks()
+_Rank = Callable[[SnapshotRow], tuple[object, ...]]
+"""A sort key that puts the latest snapshot last."""
 
 
 @dataclass(frozen=True)
@@ -64,7 +56,7 @@ class Pruning:
     by_hand: tuple[SnapshotRow, ...] = ()
     ahead: tuple[SnapshotRow, ...] = ()
     _: KW_ONLY
-    to_mark: tuple[SnapshotRow, ...] = ()  # ahead, which only the live revision shows yet
+    to_mark: tuple[SnapshotRow, ...] = ()  # ahead, which only the live revision or the next snapshot shows yet
     cut: tuple[str, ...] = ()  # as in `Catalogue`
     left_to_maker: tuple[SnapshotRow, ...] = ()  # in `kept`, and beyond the default count
 
@@ -91,30 +83,26 @@ def select_expired_snapshots(
 ) -> Pruning:
     """Select the intact snapshots beyond a series' `retain_count` latest points in time and older than `retain_seconds`.
 
-    A snapshot has to be expired in both orders, because neither a name's date nor a file's time is proof of its age.
+    A snapshot has to be expired by its own time, by its file's and by its revision, because each of them can mislead.
     Damaged snapshots, other clusters' and the latest are always kept. So is a snapshot that `marks` or the live `revision`
     show to be ahead of the cluster, because it may be the only copy of that data. For `period`, see
     `group_by_point_in_time`. The rows in `spared` are left to their maker's retention.
     """
-    intact = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
+    intact = [row for row in catalogue.rows if row.is_intact]
     lost = {row for row in intact if _is_ahead(row, revision, marks)}
     retained = {row for row in intact if spares_scheduled and _is_scheduled_snapshot(row)}
     # Only the operator deletes what a run has kept. It need not be ahead any more, as after an undo.
     kept_by_runs = {row for row in intact if row not in lost and any(file.is_kept for file in row.files)}
     retained |= kept_by_runs
-    for order in AgeOrder:
-        retained |= _select_latest_of_each_series(intact, max(1, retain_count), period, now, order)
-    # A date alone may be an upgrade's, so snapshots without one do not displace these.
-    dated = [row for row in intact if any(parse_time_in_name(name) and not has_time_of_day(name) for name in row.names)]
-    last_written = max((row.time_in(AgeOrder.BY_FILE) for row in dated), default=now)  # by any clock
-    retained |= _select_latest_of_each_series(dated, max(1, retain_count), period, last_written, AgeOrder.BY_FILE)
-    # A wrong clock or a local time can make the snapshot with the latest data look old.
+    count = max(1, retain_count)
+    for rank in (partial(_rank_by_time, now), partial(_rank_by_file, now)):
+        retained |= _select_latest_of_each_series(intact, count, period, rank)
+    # Those that stay anyway must not displace the snapshots with the cluster's latest data.
     current = [row for row in intact if row not in lost and row not in kept_by_runs]
-    if current:
-        retained.add(max(current, key=lambda row: (_revision_of(row), row in retained)))
+    retained |= _select_latest_of_each_series(current, count, period, _rank_by_revision)
     if retain_seconds:
         old = now - timedelta(seconds=retain_seconds)
-        retained.update(row for row in intact if any(row.time_in(order) >= old for order in AgeOrder))
+        retained.update(row for row in intact if max(row.time, row.written) >= old)
     old_ones = [row for row in intact if row not in retained]
     ahead = tuple(row for row in old_ones if row in lost)
     left = tuple(row for row in old_ones if row not in lost and row in spared)
@@ -124,39 +112,50 @@ def select_expired_snapshots(
     return Pruning(rest, tuple(row for row in intact if row not in gone), named, ahead, left_to_maker=left)
 
 
+def _rank_by_time(now: datetime, row: SnapshotRow) -> tuple[object, ...]:
+    """A time in the future is a wrong clock's, and counts as the oldest."""
+    return row.time <= now + AHEAD, row.time, row.revision, row.written, row.names[0]
+
+
+def _rank_by_file(now: datetime, row: SnapshotRow) -> tuple[object, ...]:
+    return row.written <= now + AHEAD, row.written, row.time, row.revision, row.names[0]
+
+
+def _rank_by_revision(row: SnapshotRow) -> tuple[object, ...]:
+    return row.revision, row.time, row.written, row.names[0]
+
+
 def _is_ahead(row: SnapshotRow, revision: int | None, marks: Marks) -> bool:
     """Return whether a snapshot has data that the cluster, at the live `revision`, has lost."""
     if marks.is_ahead(row):
         return True
     if revision is None:
         return False
-    behind = revision - _revision_of(row)
+    behind = revision - row.revision
     # A caller that knows nothing of marks has only the size of the difference to see through a bump.
     return (subtract_guessed_bumps(behind) if marks is _NO_MARKS else behind) < 0
 
 
 def _select_latest_of_each_series(
-    rows: Sequence[SnapshotRow], count: int, period: int, now: datetime, order: AgeOrder
+    rows: Sequence[SnapshotRow], count: int, period: int, rank: _Rank
 ) -> set[SnapshotRow]:
     latest: set[SnapshotRow] = set()
     for key, series in _group_by_series(rows).items():
-        for point in group_by_point_in_time(series, period, now, order)[:count]:
+        for point in group_by_point_in_time(series, period, rank)[:count]:
             latest.update(point)
         if key != _OURS:  # the schedule's interval is known, so its points in time are exact
-            latest.update(_select_latest_of_each_host(series, count, now, order))
+            latest.update(_select_latest_of_each_host(series, count, rank))
     return latest
 
 
-def _select_latest_of_each_host(
-    series: Sequence[SnapshotRow], count: int, now: datetime, order: AgeOrder
-) -> list[SnapshotRow]:
+def _select_latest_of_each_host(series: Sequence[SnapshotRow], count: int, rank: _Rank) -> list[SnapshotRow]:
     """Return each host's latest rows if the names differ by host, as those of RKE's timers, k3s and cron jobs do.
 
     A reboot shifts a host's timer by hours, so the times do not show which snapshots are one round.
     """
     rows: dict[str, list[SnapshotRow]] = {}
     names: dict[str, set[str]] = {}
-    for row in sorted(series, key=age_sort_key(now, order), reverse=True):
+    for row in sorted(series, key=rank, reverse=True):
         for host in {file.node for file in row.files if file.node}:
             rows.setdefault(host, []).append(row)
             names.setdefault(host, set()).update(file.name for file in row.files if file.node == host)
@@ -177,17 +176,13 @@ def _select_pruned_by_maker(found: Catalogue, now: datetime, *, is_rke_running: 
                 by_series.setdefault(series_of_name(name), []).append(row)
     spared: set[SnapshotRow] = set()
     for rows in by_series.values():
-        times = sorted({row.time for row in rows})
+        times = sorted(set(map(_named_time, rows)))
         # The longest of the last gaps is its interval, because the hosts of one round are seconds apart.
         interval = max((later - earlier for earlier, later in pairwise(times[-10:])), default=timedelta())
         is_active = now - times[-1] <= max(timedelta(seconds=OLDEST), 2 * interval)
         if is_active or (is_rke_running and _generated_series(rows[0].names[0]) == "rke"):
             spared.update(rows)
     return spared
-
-
-def _revision_of(row: SnapshotRow) -> int:
-    return row.first_copy.revision or 0
 
 
 def _generated_series(name: str) -> str | None:
@@ -200,14 +195,12 @@ def _generated_series(name: str) -> str | None:
 def _group_by_series(rows: Sequence[SnapshotRow]) -> dict[str, list[SnapshotRow]]:
     """Group the rows so that a frequent series displaces no other. A content with several names can be in several.
 
-    Chosen names that differ only in their time, as a cron job's do, are a series too. Any other counts with the schedule's.
+    Names that a person chose are one series if they differ only in their digits, as a cron job's do.
     """
-    patterns = {name: re.sub(r"\d", "0", name) for row in rows for name in row.names if parse_time_in_name(name)}
-    uses = Counter(patterns.values())
-    repeated = {name: pattern for name, pattern in patterns.items() if uses[pattern] > 1}
     groups: dict[str, list[SnapshotRow]] = {}
     for row in rows:
-        for series in {_generated_series(name) or repeated.get(name, _OURS) for name in row.names}:
+        names = [file.original_name for file in row.files]
+        for series in {_generated_series(name) or re.sub(r"\d", "0", name) for name in names}:
             groups.setdefault(series, []).append(row)
     return groups
 
@@ -217,17 +210,15 @@ def has_generated_name(row: SnapshotRow) -> bool:
     return all(_generated_series(name) for name in row.names)
 
 
-def group_by_point_in_time(
-    rows: Iterable[SnapshotRow], period: int, now: datetime, order: AgeOrder = AgeOrder.BY_NAME
-) -> list[list[SnapshotRow]]:
-    """Group the rows by point in time, latest first. Rows dated after `now` come last.
+def group_by_point_in_time(rows: Iterable[SnapshotRow], period: int, rank: _Rank) -> list[list[SnapshotRow]]:
+    """Group the rows by point in time, latest first.
 
     Rancher uses one name on every node, so rows that share a name are one point. fleetrecover's schedule names a snapshot
     by the second, which differs with each node's start time. One such snapshot per node within `period`, the schedule's
     interval in seconds, counts as one point.
     """
     points: list[list[SnapshotRow]] = []
-    for row in sorted(rows, key=age_sort_key(now, order), reverse=True):
+    for row in sorted(rows, key=rank, reverse=True):
         point = next((point for point in points if _belongs_to_point_in_time(row, point, period)), None)
         if point is None:
             points.append([row])
@@ -242,7 +233,12 @@ def _belongs_to_point_in_time(row: SnapshotRow, point: Sequence[SnapshotRow], pe
     if not all(_is_scheduled_snapshot(each) for each in (row, *point)):
         return False
     taken = {place for other in point for place in other.places}
-    return not taken & set(row.places) and point[0].time - row.time < timedelta(seconds=period)
+    return not taken & set(row.places) and abs(_named_time(point[0]) - _named_time(row)) < timedelta(seconds=period)
+
+
+def _named_time(row: SnapshotRow) -> datetime:
+    """Return when its maker ran. The Leases do not tell that while Kubernetes is down."""
+    return min(file.listed_time for file in row.files)
 
 
 def _is_scheduled_snapshot(row: SnapshotRow) -> bool:
@@ -299,9 +295,13 @@ def plan_pruning(
         spares_scheduled=retain_count is None and bool(intervals),
         spared=_select_pruned_by_maker(found, now, is_rke_running=is_rke_running) if retain_count is None else (),
     )
+    hosts = hosts_by_name(fleet.hosts)
+    nodes = _spare_last_before_wipes(nodes, lambda file: store_of(file, hosts, transport, progress, None))
     if any(map(_may_be_another_hosts, (*nodes.rows, *nodes.by_hand))):
         refuse_shared_directories(fleet.hosts, transport, [fleet.etcd.snapshots])
-    nodes = replace(nodes, to_mark=_select_unmarked_ahead(nodes, marks, survey, revision), cut=found.cut)
+    nodes = replace(
+        nodes, to_mark=nodes.to_mark + _select_unmarked_ahead(nodes, marks, survey, revision), cut=found.cut
+    )
     if fleet.s3 is None:
         return nodes
     bucket, cluster_id = BucketStore(fleet.s3, progress, transport), survey.healthy_statuses[0].cluster_id
@@ -321,6 +321,22 @@ def plan_pruning(
         kept=nodes.kept + more.kept,
         by_hand=nodes.by_hand + more.by_hand,
         ahead=nodes.ahead + more.ahead,
+        to_mark=nodes.to_mark + more.to_mark,
+    )
+
+
+def _spare_last_before_wipes(pruning: Pruning, stores: Callable[[SnapshotCopy], SnapshotStore]) -> Pruning:
+    """Keep the last snapshot from before each wipe. It is marked, because the next one, which shows the wipe, will expire."""
+    expired = (*pruning.rows, *pruning.by_hand)
+    shown, possible = find_snapshots_before_wipes((*pruning.kept, *expired), expired, stores)
+    spared = tuple(row for row in expired if row in shown or row in possible)
+    return replace(
+        pruning,
+        rows=tuple(row for row in pruning.rows if row not in spared),
+        by_hand=tuple(row for row in pruning.by_hand if row not in spared),
+        kept=pruning.kept + spared,
+        ahead=pruning.ahead + tuple(row for row in spared if row in shown),
+        to_mark=tuple(row for row in shown if row not in pruning.ahead and not _is_scheduled_snapshot(row)),
     )
 
 
@@ -338,10 +354,10 @@ def _select_unmarked_ahead(pruning: Pruning, marks: Marks, survey: Survey, revis
     """Return the snapshots from before a wipe that would expire once the live `revision` has passed theirs."""
     # A snapshot that was taken since the survey has a higher revision too.
     before = (parse_iso_timestamp(survey.taken_at) or 0.0) - CLOCK_SKEW
-    earlier = [row for row in pruning.kept if row in pruning.ahead or row.time.timestamp() < before]
+    earlier = [row for row in pruning.kept if row in pruning.ahead or _named_time(row).timestamp() < before]
     # The schedule marks its own, and the operator may have let those go.
     unmarked = [row for row in earlier if not marks.is_ahead(row) and not _is_scheduled_snapshot(row)]
-    return tuple(row for row in unmarked if _revision_of(row) > revision)
+    return tuple(row for row in unmarked if row.revision > revision)
 
 
 def select_expired_uploads(
@@ -361,8 +377,8 @@ def select_expired_uploads(
     """
     ours = make_catalogue(bucket.list_cluster_uploads(cluster, cluster_id), now=now)
     pruning = select_expired_snapshots(ours, retain_count, retain_seconds, now, revision=revision, marks=marks)
-    if ours.newest_intact is not None and (pruning.rows or pruning.by_hand):
-        latest = fetch_and_inspect(bucket, ours.newest_intact.first_copy)
+    if ours.youngest_intact is not None and (pruning.rows or pruning.by_hand):
+        latest = fetch_and_inspect(bucket, ours.youngest_intact.first_copy)
         if latest.state is not SnapshotState.WHOLE:
             raise Refused(
                 _(
@@ -372,7 +388,7 @@ def select_expired_uploads(
                 ),
                 hint=_("upload a new one first: `fleetrecover snapshot save`"),
             )
-    return pruning
+    return _spare_last_before_wipes(pruning, lambda __: bucket)
 
 
 def delete_pruned_snapshots(fleet: Fleet, transport: Transport, pruning: Pruning) -> None:
@@ -384,7 +400,7 @@ def delete_pruned_snapshots(fleet: Fleet, transport: Transport, pruning: Pruning
                 paths.setdefault(file.node, []).append(file)
 
     def delete_on_host(host: Host) -> None:
-        names = [file.name for row in pruning.to_mark for file in row.files if file.node == host.name]
+        names = [file.name for row in pruning.to_mark for file in row.files if file.node in (host.name, None)]
         if names:
             schedule.run_action_or_raise(
                 transport, host, mark_named_snapshots(SchedulePaths(fleet.etcd.snapshots), names)

@@ -13,7 +13,8 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.shell import probes
 from fleetrecover.shell.history import read_file_times
 from fleetrecover.snapshots.archive import strip_archive_suffix
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow
+from fleetrecover.snapshots.catalogue import Catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.survey.reader import NodeReader
 
@@ -65,7 +66,7 @@ def _find_start_of_longest_wal(members: Sequence[NodeFacts], transport: Transpor
 
 def probe_history_reach(survey: Survey, transport: Transport, latest: Catalogue) -> HistoryReach | None:
     """Return the reach of the longest WAL, given the latest snapshots. None without quorum, a snapshot or a readable WAL."""
-    newest, members = latest.newest_intact, [node for node in survey.healthy_nodes if node.has_member_data]
+    newest, members = latest.youngest_intact, [node for node in survey.healthy_nodes if node.has_member_data]
     if newest is None or not newest.first_copy.index or not members:
         return None
     start = _find_start_of_longest_wal(members, transport)

@@ -36,7 +36,7 @@ from fleetrecover.shell import snapshots as commands
 from fleetrecover.shell.etcdctl import is_denial
 from fleetrecover.snapshots import archive, definitions
 from fleetrecover.snapshots.bucket import BucketStore, build_upload_metadata
-from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.copies import SnapshotState
 from fleetrecover.snapshots.permissions import require_snapshot_dir_access
 from fleetrecover.snapshots.reach import query_member_files
 from fleetrecover.snapshots.store import HostStore, LocalStore, StoreError

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Protocol
 
 from fleetrecover import bounds, limits
-from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
+from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, ReportingTransport, Transport
@@ -23,7 +23,7 @@ from fleetrecover.shell.probes import read_file_head
 from fleetrecover.shell.schedule import sidecar_path
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
-from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, AgeOrder, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.snapshots.inspection import (
     inspect_bare_snapshot,
     inspect_node_snapshot,
@@ -53,6 +53,8 @@ from fleetrecover.util.signals import scratch_directory
 
 COUNTED = 64 << 20
 """The keys of a bare file are counted up to this many bytes. A node without perl has to send the file for that."""
+_NOT_SNAPSHOTS = ("pki.bundle.tar.gz",)
+"""Other files that RKE keeps in the snapshot directory."""
 OLD_PART = ".part"
 _HEADS = 64
 """Of how many files the start is read in one round trip, which shows that most other files are no snapshots."""
@@ -93,7 +95,7 @@ class SnapshotStore(Protocol):
 
 def is_snapshot_name(name: str) -> bool:
     """Return whether a file with this name belongs in a list of snapshots."""
-    return not name.startswith(".") and name not in NOT_SNAPSHOTS
+    return not name.startswith(".") and name not in _NOT_SNAPSHOTS
 
 
 def fetch_and_unpack_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Obtained:
@@ -151,9 +153,7 @@ def fetch_first_readable_copy(
     """Fetch a row's snapshot from the first place where it is unchanged. Raises Refused with every place's reason."""
     reasons = []
     for file in row.files:
-        store = bucket if bucket is not None and file.is_in_bucket else LocalStore(Path(file.path).parent)
-        if file.node is not None:
-            store = HostStore(hosts[file.node], transport, posixpath.dirname(file.path), progress)
+        store = store_of(file, hosts, transport, progress, bucket)
         try:
             return _with_all_holders(fetch_and_unpack_copy(store, file, directory), file, row)
         except (FormatError, StoreError) as error:
@@ -165,6 +165,38 @@ def fetch_first_readable_copy(
             reason=join_text("; ", reasons),
         )
     )
+
+
+def store_of(
+    file: SnapshotCopy, hosts: dict[str, Host], transport: Transport, progress: Progress, bucket: SnapshotStore | None
+) -> SnapshotStore:
+    """Return the place that has a listed file."""
+    if file.node is not None:
+        return HostStore(hosts[file.node], transport, posixpath.dirname(file.path), progress)
+    return bucket if bucket is not None and file.is_in_bucket else LocalStore(Path(file.path).parent)
+
+
+def look_up_writes(store: SnapshotStore, row: SnapshotRow, others: Sequence[SnapshotRow]) -> SnapshotRow:
+    """Read a snapshot again, for what it has in the place of the others' last writes. That also counts its keys.
+
+    If it cannot be read, or has changed, the row is returned as it is, and the answers stay unknown.
+    """
+    file = row.first_copy
+    positions = sorted({last.position for other in others if (last := other.first_copy.recent.last)})
+    try:
+        if isinstance(store, HostStore):
+            listed = commands.SnapshotFile(file.path, file.name, file.size, file.mtime, b"", readable=True)
+            content = inspect_node_snapshot(
+                NodeReader(store.host, store.transport), listed, "", store.progress, positions
+            )
+        else:
+            content = _fetch_and_read(store, file, positions)
+    except InputError, Refused, RemoteError, OSError:
+        return row
+    if isinstance(content, FormatError) or file.identity not in ("", content.identity):
+        return row
+    recent = replace(content.recent, asked=(*file.recent.asked, *content.recent.asked))
+    return replace(row, files=(replace(with_content(file, content), recent=recent, notes=file.notes), *row.files[1:]))
 
 
 def _with_all_holders(obtained: Obtained, fetched: SnapshotCopy, row: SnapshotRow) -> Obtained:
@@ -237,16 +269,8 @@ def fetch_and_inspect(
 
     `remember` gets the function that fetches the file, and may return what that has found before.
     """
-
-    def read() -> Content | FormatError:
-        with scratch_directory() as directory:
-            try:
-                return extract_and_inspect_db(store.fetch(file, directory / "file"), file.name, directory / "db")
-            except FormatError as error:
-                return error
-
     try:
-        content = remember(read)
+        content = remember(partial(_fetch_and_read, store, file))
     except StoreError as error:
         return replace(file, state=SnapshotState.NOT_READ, reason=error.message)
     except OSError as error:
@@ -255,6 +279,15 @@ def fetch_and_inspect(
         is_snapshot = not isinstance(content, archive.NoDatabase)
         return replace(file, state=SnapshotState.UNREADABLE, reason=content.reason, is_snapshot=is_snapshot)
     return with_content(file, content)
+
+
+def _fetch_and_read(store: SnapshotStore, file: SnapshotCopy, positions: Sequence[str] = ()) -> Content | FormatError:
+    with scratch_directory() as directory:
+        try:
+            path = store.fetch(file, directory / "file")
+            return extract_and_inspect_db(path, file.name, directory / "db", positions=positions)
+        except FormatError as error:
+            return error
 
 
 # --- a node's directory ---
@@ -298,6 +331,7 @@ class HostStore:
     cut: set[str] = field(default_factory=set)  # gets the host's name if its listing is cut
     above: int | None = None  # a file up to this revision is left unchecked
     assumes_intact: bool = False  # the caller verifies the file that it chooses
+    seeks_latest: bool = False  # see `is_worth_reading`
     now: datetime | None = None  # by the clock that is furthest ahead, if that is known
 
     @property
@@ -318,16 +352,14 @@ class HostStore:
                 found += [self._inspect_file(reader, file) for file in files[start : start + step]]
         return found
 
-    def open_newest(
-        self, directory: commands.SnapshotDirectory, count: int, order: AgeOrder = AgeOrder.BY_NAME
-    ) -> Iterator[SnapshotCopy]:
+    def open_newest(self, directory: commands.SnapshotDirectory, count: int) -> Iterator[SnapshotCopy]:
         """Inspect the directory's files as `open_newest_snapshots` does, while the caller asks for more."""
         reader = NodeReader(self.host, self.transport)
         now = max(self.now or datetime.now(UTC), datetime.fromtimestamp(clamp_timestamp(directory.clock), UTC))
         originals = {(file.size, file.mtime) for file in directory.files if not file.is_kept}
         distinct = [file for file in directory.files if not (file.is_kept and (file.size, file.mtime) in originals)]
         by_path = {file.path: file for file in distinct}
-        ranked = sort_newest_first(map(self._unopened_row, distinct), now, order)
+        ranked = sort_newest_first(map(self._unopened_row, distinct), now)
         if self.above is not None:
             ranked = ranked[: count + _HEADS]  # a directory full of other files must not delay a recovery from a WAL
         places = {row.path: place for place, row in enumerate(ranked)}
@@ -349,7 +381,7 @@ class HostStore:
                 useless.append(opened)
             return opened
 
-        return open_newest_snapshots(ranked, now, open_file, count, order=order)
+        return open_newest_snapshots(ranked, now, open_file, count, seeks_latest=self.seeks_latest)
 
     def _prefetch_for_peeks(self, reader: NodeReader, files: Sequence[commands.SnapshotFile]) -> None:
         unseen = [file for file in files if self._cache_key(file) not in self.cache.peeked]
@@ -451,6 +483,10 @@ class HostStore:
         [result] = self.transport.batch(self.host, [commands.prune_files(paths).command])
         if not result.ok:
             raise CommandFailed(self.host.name, result.error_text[-300:], exit_code=result.exit_code)
+
+    def inspect_file(self, file: commands.SnapshotFile) -> SnapshotCopy:
+        """Inspect one file of `read_directory`."""
+        return self._inspect_file(NodeReader(self.host, self.transport), file)
 
     def _inspect_file(self, reader: NodeReader, file: commands.SnapshotFile) -> SnapshotCopy:
         """Inspect one file on its node. Every command learns a snapshot's contents this way."""

@@ -3,15 +3,16 @@
 import hashlib
 import os
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import KW_ONLY, dataclass, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
 from typing import IO
 
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, integrity, snapshot
 from fleetrecover.etcd.membership import Member
+from fleetrecover.etcd.recent_writes import RecentWrites, read_recent_writes
 from fleetrecover.etcd.stored_keys import count_existing_keys
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Result, Transport
@@ -21,7 +22,7 @@ from fleetrecover.shell.base import MAY_RUN_STILL, Action
 from fleetrecover.shell.packed import PackedDatabase
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind
-from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
 from fleetrecover.survey.download import download_file
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.background import start_in_background
@@ -51,6 +52,7 @@ class Content:
     members: tuple[Member, ...] = ()
     index: int = 0
     admins: tuple[str, ...] = ()
+    recent: RecentWrites = field(default_factory=RecentWrites)
 
 
 @dataclass(frozen=True)
@@ -85,12 +87,19 @@ def sha256_of(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def extract_and_inspect_db(path: Path, name: str, db_path: Path, *, count_keys: bool = True) -> Content:
-    """Extract the database from the file at `path` into `db_path`, and read it. Raises FormatError if it is unreadable."""
-    return extract_and_hash_db(path, name, db_path, count_keys=count_keys)[0]
+def extract_and_inspect_db(
+    path: Path, name: str, db_path: Path, *, count_keys: bool = True, positions: Sequence[str] = ()
+) -> Content:
+    """Extract the database from the file at `path` into `db_path`, and read it. Raises FormatError if it is unreadable.
+
+    `positions` are those of other snapshots' last writes, which are looked up.
+    """
+    return extract_and_hash_db(path, name, db_path, count_keys=count_keys, positions=positions)[0]
 
 
-def extract_and_hash_db(path: Path, name: str, db_path: Path, *, count_keys: bool) -> tuple[Content, str]:
+def extract_and_hash_db(
+    path: Path, name: str, db_path: Path, *, count_keys: bool, positions: Sequence[str] = ()
+) -> tuple[Content, str]:
     """Like `extract_and_inspect_db`, and also return the SHA-256 of the file `db_path`."""
     room = shutil.disk_usage(db_path.parent).free - _SPARE
     with path.open("rb") as file, _open_private_file(db_path) as sink:
@@ -102,17 +111,18 @@ def extract_and_hash_db(path: Path, name: str, db_path: Path, *, count_keys: boo
         try:
             db = bbolt.read_db_facts(snapshot.file_range_reader(database), source=name, size=body, attempts=1)
             keys = count_existing_keys(snapshot.file_range_reader(database), name) if count_keys else None
+            recent = read_recent_writes(snapshot.file_range_reader(database), db, positions)
         except FormatError as error:
             checksum = await_checksum()
             if checksum.present and not checksum.sound:
                 raise FormatError(_("its checksum is wrong, and {reason}", reason=error.reason), source=name) from error
             raise
         checksum = await_checksum()
-    return replace(build_content(unpacked, checksum, db), keys=keys), checksum.file_sha256
+    return replace(build_content(unpacked, checksum, db), keys=keys, recent=recent), checksum.file_sha256
 
 
 def build_content(unpacked: archive.Unpacked, checksum: snapshot.Checksum, db: bbolt.DbFacts) -> Content:
-    """Return the contents of a snapshot file, without the number of its keys."""
+    """Return the contents of a snapshot file, without the number of its keys and its recent writes."""
     reason = ""
     if checksum.sound:
         state = SnapshotState.WHOLE
@@ -156,6 +166,7 @@ def with_content(copy: SnapshotCopy, content: Content) -> SnapshotCopy:
         notes=content.notes,
         members=content.members,
         index=content.index,
+        recent=content.recent,
     )
 
 

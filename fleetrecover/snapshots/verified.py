@@ -16,13 +16,13 @@ from fleetrecover import bounds
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.language.stored import extract_templates, restore_messages
 from fleetrecover.records.journal import create_cluster_directory, state_directory
-from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.copies import SnapshotState
 from fleetrecover.snapshots.transfer import Content
 from fleetrecover.util.codec import Malformed, decode_json_value, encode_json_value
 from fleetrecover.util.files import read_bytes, write_private
 from fleetrecover.util.parsing import load_json
 
-FILE_NAME = "checked-snapshots-2.json"
+FILE_NAME = "checked-snapshots-3.json"
 """In the cluster's state directory. The number is the format's version."""
 
 ReadContent = Callable[[], Content | FormatError]

@@ -7,7 +7,8 @@ from unittest import mock
 
 import fleetrecover.remote
 from fleetrecover.cli import context, root
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.catalogue import Catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow, SnapshotState
 from tests.fakes.transport import FakeTransport
 from tests.golden.stage import acted
 from tests.terminal import on_terminal

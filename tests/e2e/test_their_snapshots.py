@@ -1,14 +1,19 @@
 """The snapshots of RKE on real hosts: what a restore gives up outlives RKE's retention."""
 
+import json
 import random
+import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import DIRECTORY, content, destroy, restored, saved
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+KEPT = "/opt/rke/fleetrecover/kept"
 
 
 def test_a_snapshot_that_a_restore_gave_up_can_be_restored_after_rke_has_deleted_it(fleet: Fleet) -> None:
@@ -24,61 +29,106 @@ def test_a_snapshot_that_a_restore_gave_up_can_be_restored_after_rke_has_deleted
     assert content(lab, "etcd1") != everything
     lab.shell("etcd1", f"rm {DIRECTORY}/*_etcd.zip")
     [row] = tool.run("snapshot", "list", "--json").document["snapshots"]
-    assert [file["path"] for file in row["files"]] == [f"/opt/rke/fleetrecover/kept/{later}.zip"]
+    assert [file["path"] for file in row["files"]] == [f"{KEPT}/revision-{row['revision']}-{later}.zip"]
     restored(tool, lab, later, "--replace-living")
     assert content(lab, "etcd1") == everything
 
 
-def test_a_recovery_keeps_and_names_the_snapshot_that_is_ahead_of_its_survivor(fleet: Fleet) -> None:
+def test_a_recovery_moves_the_snapshot_that_is_ahead_of_its_survivor_and_its_undo_moves_it_back(fleet: Fleet) -> None:
     lab, tool = fleet(3)
     lab.client().fill("/k/", 10)
     lab.shell("etcd1", "docker stop etcd")
     lab.wait_healthy(["etcd2", "etcd3"])
     lab.client().fill("/lost/", 10, host="etcd2")
-    ahead = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}_etcd"
+    ahead = "nightly.db"
     lab.shell("etcd2", "docker exec etcd etcdctl snapshot save /var/lib/rancher/etcd/ahead")
     lab.shell("etcd2", f"mv /var/lib/etcd/ahead {DIRECTORY}/{ahead}")
     destroy(lab, "etcd2", "etcd3")
-    assert ahead in tool.recover(lab.name).document["next"]
-    assert lab.host("etcd2").path(f"/opt/rke/fleetrecover/kept/{ahead}").is_file()
+    recovered = tool.run("recover", "--yes", lab.name)
+    assert (recovered.code, f"will move to {KEPT}" in " ".join(recovered.err.split())) == (0, True), recovered.err
+    assert lab.shell("etcd2", f"ls {DIRECTORY}; ls {KEPT}").strip().endswith(f"-{ahead}")
+    undone = tool.run("undo", "--last", "--keep-revision", "--yes", lab.name)
+    assert lab.shell("etcd2", f"ls {KEPT}; ls {DIRECTORY}").split() == [ahead], undone.err
 
 
-@pytest.fixture
-def tight_volume(fleet: Fleet):
-    """Three snapshots on a volume of 64 MiB. A copy of Mon.zip leaves 10% free, and one of Sun.zip then does not."""
+def save_as_a_job(lab, name: str) -> None:
+    lab.client().put(f"/{name}", "1")
+    time.sleep(0.3)  # etcd commits its database every 100 ms
+    lab.shell("etcd1", "docker exec etcd etcdctl snapshot save /var/lib/rancher/etcd/job")
+    lab.shell("etcd1", f"cat /var/lib/etcd/job > {DIRECTORY}/{name}; rm /var/lib/etcd/job")
+
+
+def test_a_restore_under_load_moves_a_jobs_file_and_its_undo_moves_it_back(fleet: Fleet) -> None:
     lab, tool = fleet(1)
-    lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups /opt/rke; mkdir {DIRECTORY}")
+    for name in ("Sat.db", "Sun.db", "Mon.db"):
+        save_as_a_job(lab, name)
+    monday = lab.shell("etcd1", f"sha256sum < {DIRECTORY}/Mon.db")
+    writer = lab.client().writer(prefix="/load/", threads=2)
+    writer.start()
+    writer.wait_for(20)
+    ran = tool.run("snapshot", "restore", "Sat.db", "--replace-living", "--yes", lab.name)
+    writer.stop()
+    assert (ran.code, "overwrites them: Mon.db, Sun.db" in " ".join(ran.err.split())) == (0, True), ran.err
+    assert lab.shell("etcd1", f"ls {DIRECTORY}").split() == ["Sat.db"]
+    save_as_a_job(lab, "Sun.db")
+    undone = tool.run("undo", "--last", "--yes", lab.name)
+    assert undone.code == 0, undone.err
+    assert lab.shell("etcd1", f"sha256sum < {DIRECTORY}/Mon.db") == monday
+    [left] = lab.shell("etcd1", f"ls {KEPT}").split()
+    assert left.endswith("-Sun.db")
+
+
+def test_a_tight_disk_gets_the_highest_revision_and_the_next_is_restored_from_the_hidden_folder(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    lab.shell("etcd1", f"mkdir -p {KEPT}; mount -t tmpfs -o size=64m kept {KEPT}")
     try:
-        lab.client().put("/ballast", random.Random(1).randbytes(600_000).hex())
-        for day in ("Sat", "Sun", "Mon"):
-            lab.client().put(f"/{day}", "1")
-            saved(tool, day)
-        sizes = f"stat -c %s {DIRECTORY}/Mon.zip {DIRECTORY}/Sun.zip; df --output=avail -B1 /opt/rke | tail -n 1"
-        monday, sunday, free = map(int, lab.shell("etcd1", sizes).split())
-        lab.shell("etcd1", f"fallocate -l {free - (64 << 20) // 10 - monday - sunday // 2} /opt/rke/other")
-        yield lab, tool
+        for number in range(3):
+            lab.client().put(f"/ballast/{number}", random.Random(number).randbytes(500_000).hex())
+        for name in ("Sat.db", "Sun.db"):
+            save_as_a_job(lab, name)
+        sunday = content(lab, "etcd1")
+        save_as_a_job(lab, "Mon.db")
+        size = int(lab.shell("etcd1", f"stat -c %s {DIRECTORY}/Mon.db"))
+        lab.shell("etcd1", f"fallocate -l {(64 << 20) * 85 // 100 - size * 3 // 2 - (1 << 20)} {KEPT}/.other")
+        destroy(lab)
+        restored(tool, lab, "Sat.db")
+        [copy] = lab.shell("etcd1", f"ls {KEPT}").split()
+        assert copy.endswith("-Mon.db") and lab.shell("etcd1", f"ls {DIRECTORY}").split() == ["Mon.db", "Sat.db"]
+        restored(tool, lab, "Sun.db", "--replace-living")
+        assert content(lab, "etcd1") == sunday
     finally:
-        lab.shell("etcd1", "rm -f /var/lib/kubelet; umount /opt/rke")
+        lab.shell("etcd1", f"umount {KEPT}")
 
 
-def test_on_a_kubelets_disk_copies_stop_at_an_eviction_threshold_and_outlive_an_overwrite(tight_volume) -> None:
-    lab, tool = tight_volume
-    everything = content(lab, "etcd1")
-    lab.shell("etcd1", "mkdir -p /opt/rke/kubelet && ln -sT /opt/rke/kubelet /var/lib/kubelet")
-    destroy(lab)
-    promised, _, exposed = restored(tool, lab, "Sat")["next"].partition("until you delete it")
-    assert "Mon.zip" in promised and "Sun.zip" in exposed
-    lab.shell("etcd1", f": > {DIRECTORY}/Mon.zip; rm {DIRECTORY}/Sun.zip")
-    copy, link = lab.shell("etcd1", "ls /opt/rke/fleetrecover/kept").split()
-    assert link.endswith("Sun.zip")
-    restored(tool, lab, copy, "--replace-living")
-    assert content(lab, "etcd1") == everything
+def test_without_leases_a_compacting_etcds_latest_is_chosen_only_while_its_file_is_the_newer(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    save_as_a_job(lab, "etcd-1.db")
+    lab.client().put("/etcd-1.db", "2")
+    status = json.loads(lab.etcdctl("etcd1", "endpoint", "status", "-w", "json").stdout)
+    revision = status[0]["Status"]["header"]["revision"]
+    assert lab.etcdctl("etcd1", "compact", "--physical", str(revision)).returncode == 0
+    save_as_a_job(lab, "etcd-2.db")
+    planned = tool.run("snapshot", "restore", "latest", "--dry-run", "--json")
+    assert planned.document["snapshot"]["revision"] > revision
+    lab.shell("etcd1", f"touch -d yesterday {DIRECTORY}/etcd-2.db")
+    refused = tool.run("snapshot", "restore", "latest", "--replace-living", "--yes", lab.name)
+    assert (refused.code, "etcd-1.db@etcd1" in refused.err, "etcd-2.db@etcd1" in refused.err) == (20, True, True), (
+        refused.err
+    )
 
 
-def test_all_snapshots_are_copied_on_a_volume_that_no_kubelet_uses(tight_volume) -> None:
-    lab, tool = tight_volume
-    sunday = lab.shell("etcd1", f"sha256sum < {DIRECTORY}/Sun.zip")
-    destroy(lab)
-    assert "hard link" not in restored(tool, lab, "Sat")["next"]
-    lab.shell("etcd1", f": > {DIRECTORY}/Sun.zip")
-    assert lab.shell("etcd1", "cat /opt/rke/fleetrecover/kept/kept-*-Sun.zip | sha256sum") == sunday
+def test_a_snapshots_time_is_that_of_a_real_api_servers_leases(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
+
+    def count_renewals() -> int:
+        found = json.loads(lab.etcdctl("etcd1", "get", "/registry/leases/", "--prefix", "-w", "json").stdout)
+        return sum(each["version"] for each in found.get("kvs", ()))
+
+    wait_until(lambda: count_renewals() > 4, "the control plane to renew its Leases", 180)
+    saved(tool, "rke_etcd_snapshot_2020-01-01T00:00:00Z")
+    lab.shell("etcd1", f"touch -d 2021-01-01 {DIRECTORY}/*")
+    [row] = tool.run("snapshot", "list", "--json").document["snapshots"]
+    assert timedelta() < datetime.now(UTC) - datetime.fromisoformat(row["time"]) < timedelta(minutes=10)
+    planned = tool.run("snapshot", "restore", "latest", "--dry-run", "--json").document
+    assert planned["snapshot"]["taken"][:19] == row["time"][:19]
+    assert "snapshot-old" not in tool.run("check", "--json").out

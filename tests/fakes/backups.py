@@ -12,23 +12,25 @@ from types import SimpleNamespace
 from fleetrecover.checks.snapshots import snapshot_findings
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
+from fleetrecover.facts import DataDir
 from fleetrecover.flows.check import collect_check_inputs
 from fleetrecover.model import Result
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.shell.base import TIMED_OUT
 from fleetrecover.shell.schedule import BUMP_STEP
-from fleetrecover.snapshots.advice import NEWEST
-from fleetrecover.snapshots.catalogue import snapshot_finding
 from fleetrecover.snapshots.finder import SnapshotFinder
-from fleetrecover.snapshots.kept import keep_marked_snapshots
+from fleetrecover.snapshots.findings import snapshot_finding
+from fleetrecover.snapshots.kept import GivenUp, keep_marked_snapshots
 from fleetrecover.snapshots.listing import list_snapshots
-from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_restore
+from fleetrecover.snapshots.marks import list_revisions_lost_by_restore, mark_snapshots_ahead_of_restore
+from fleetrecover.snapshots.names import strip_kept_prefix
+from fleetrecover.snapshots.newest import RIVALS
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.cache import ReadCache
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport, Quiet
 from tests.fakes.nodes import make_container
-from tests.snapshots.files import snapshot_at
+from tests.snapshots.files import leased_at, snapshot_at
 
 HOUR, DAY = 3600, 86400
 TOP = "/proc/self/fd/7"
@@ -70,6 +72,7 @@ class BackedUpCluster(LocalTransport):
         self.instance, self.snapshots = "etcd", "rke/snapshots"
         self.run_dirs, self.rolling = (), ""
         self.more_facts = {}
+        self.has_leases = False
         self.unlistable = set()  # the hosts whose listing of snapshots times out
         for host in self.hosts:
             self.replace_host(host)
@@ -96,7 +99,11 @@ class BackedUpCluster(LocalTransport):
 
     def set_revision(self, revision):
         self.revision = revision
-        (self.directory / "current").write_bytes(snapshot_at(revision))
+        (self.directory / "current").write_bytes(self.snapshot())
+
+    def snapshot(self):
+        """Return a snapshot of this moment."""
+        return leased_at(self.revision, self.now) if self.has_leases else snapshot_at(self.revision)
 
     def write(self):
         """Let a second and a write pass."""
@@ -165,14 +172,16 @@ class BackedUpCluster(LocalTransport):
     def store(self, host, name, data=None):
         """Leave a snapshot on a host, as another program does."""
         path = self.path_of(host, name)
-        path.write_bytes(data or snapshot_at(self.revision))
+        path.write_bytes(data or self.snapshot())
         os.utime(path, (self.now + self.skew[host],) * 2)
 
     def files(self, host="etcd1"):
         return {path.name for path in (self.directory / host / self.snapshots).glob("[!.]*")}
 
     def kept_files(self, host="etcd1"):
-        return {path.name for path in (self.directory / host / self.snapshots).parent.glob("fleetrecover/kept/*")}
+        """Return the names that the kept files had before."""
+        kept = (self.directory / host / self.snapshots).parent.glob("fleetrecover/kept/[!.]*")
+        return {strip_kept_prefix(path.name) for path in kept}
 
     def type(self, line):
         """Run `fleetrecover snapshot LINE` a second later. Return its exit code, and its output in one line."""
@@ -186,22 +195,26 @@ class BackedUpCluster(LocalTransport):
         survey = self.survey()
         return list(snapshot_findings(collect_check_inputs(survey.fleet, self, survey, None)))
 
-    def latest_revision(self):
+    def latest_revision(self, **options):
         survey = self.survey()
-        finder = SnapshotFinder(survey.fleet, self, Quiet(), ignore_progress, survey=survey)
+        finder = SnapshotFinder(survey.fleet, self, Quiet(), ignore_progress, survey=survey, **options)
         return finder.find_and_fetch("latest", self.directory)[1].content.revision
 
     def advice(self):
         """Return what `recover` says of the snapshots if no WAL is readable."""
         survey = self.survey()
-        found = list_snapshots(survey.fleet, self, survey=survey, newest=NEWEST, losses=False)
+        found = list_snapshots(survey.fleet, self, survey=survey, newest=RIVALS, losses=False, seeks_latest=True)
         return snapshot_finding(found, log_readable=False)
 
-    def restore(self, revision, taken, *, marks=True, run=""):
+    def restore(self, revision, taken, *, marks=True, run="r0"):
         """Do what a restore does to the snapshots and to etcd's answers. Return what its ending says of snapshots."""
+        chosen = ChosenSnapshot("", "", "", 0, revision, taken=taken)
+        self.more_facts.setdefault("data", DataDir(f"{TOP}/data/etcd", f"{TOP}/data/etcd", True, True, f"{TOP}/runs"))
+        for host in self.hosts:
+            (self.directory / host / "runs" / run).mkdir(parents=True, exist_ok=True)
         if marks:
-            chosen = ChosenSnapshot("", "", "", 0, revision, taken=taken)
             mark_snapshots_ahead_of_restore(self.survey(), self, Quiet(), chosen, run=run)
         self.cluster_id += 1
         self.set_revision(self.cluster_id * BUMP_STEP + revision % BUMP_STEP)
-        return keep_marked_snapshots(self.survey(), self, ReadCache()).text
+        given_up = GivenUp(list_revisions_lost_by_restore(chosen))
+        return keep_marked_snapshots(self.survey(), self, ReadCache(), run, given_up).text

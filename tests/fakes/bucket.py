@@ -1,6 +1,7 @@
 """An S3 client over a dictionary, for tests that choose when an object was uploaded. It opens no connection."""
 
 import io
+import zlib
 from datetime import UTC, datetime
 
 from botocore import exceptions
@@ -29,6 +30,7 @@ class MemoryBucket:
     def add(self, key, data, *, at, metadata=None):
         self.objects[key] = {
             "Key": key,
+            "ETag": f"{zlib.crc32(data):x}",
             "Size": len(data),
             "LastModified": datetime.fromtimestamp(at, UTC),
             "Metadata": metadata or {},

@@ -34,7 +34,7 @@ class Makers:
         self.written[host, name] = self.cluster.now
 
     def _zip(self, name):
-        return rke_zip(name, snapshot_at(self.cluster.revision))
+        return rke_zip(name, self.cluster.snapshot())
 
     def _pass_time(self, seconds):
         self.cluster.now += seconds
@@ -65,7 +65,7 @@ class Makers:
         self._pass_time(HOUR)
         if stamp(self.cluster.now, self.cron_form) in self.cluster.files():  # a name with only a date
             self._pass_time(DAY)
-        name, data = stamp(self.cluster.now, self.cron_form), snapshot_at(self.cluster.revision)
+        name, data = stamp(self.cluster.now, self.cron_form), self.cluster.snapshot()
         self._store("etcd1", name, data)
         self.on_snapshot()
         self._pass_time(2)
@@ -94,7 +94,8 @@ class Makers:
         """Copy each host's files back without their times, the oldest last."""
         for host, name in sorted(self.written, key=self.written.get, reverse=True):
             self._pass_time(1)
-            os.utime(self.cluster.path_of(host, name), (self.cluster.now,) * 2)
+            if (path := self.cluster.path_of(host, name)).exists():  # a restore may have moved it
+                os.utime(path, (self.cluster.now,) * 2)
 
     def delete_expired(self):
         """Each maker deletes its files by their age, and reads nobody's marks."""

@@ -21,7 +21,8 @@ from fleetrecover.flows.recovery.observe import merge_dead_hosts
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records import redact
 from fleetrecover.records.documents import diagnosis_document, plan_document, survey_document
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.catalogue import Catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.steps import AssemblePair
 from fleetrecover.util import codec
 from fleetrecover.util.codec import Malformed, decode_json_value, encode_json_value

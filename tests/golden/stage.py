@@ -26,6 +26,7 @@ import fleetrecover.planning.restore.planner
 import fleetrecover.planning.undo.planner
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
+import fleetrecover.snapshots.marks
 import fleetrecover.survey.collect
 import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
@@ -166,6 +167,8 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     )
     yield fleetrecover.flows.recovery.observe, "probe_snapshots_ahead", lambda survey, *_: survey
     yield fleetrecover.flows.check, "collect_check_inputs", _observed(situation)
+    for module in (restore, fleetrecover.snapshots.marks):
+        yield module, "describe_coming_moves", lambda *_: ()
     yield fleetrecover.snapshots.advice, "list_latest_snapshots", lambda *_: situation.catalogue
     yield fleetrecover.inventory.loader, "load_fleet", lambda *_: situation.survey.fleet
     yield context, "connect_to_hosts", _connected

@@ -24,7 +24,8 @@ from fleetrecover.records.results import RecoveryReport
 from fleetrecover.runtime import runtime_of
 from fleetrecover.shell.schedule import ScheduleStatus
 from fleetrecover.snapshots.archive import ArchiveKind
-from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, make_catalogue
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData, make_catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.prune import Pruning
 from fleetrecover.snapshots.save import SavedSnapshot
 from fleetrecover.snapshots.schedule import ScheduleRow

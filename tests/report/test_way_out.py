@@ -8,7 +8,8 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import KeptData
 from fleetrecover.report.diagnosis import print_diagnosis
 from fleetrecover.snapshots.advice import add_snapshot_finding
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotState, make_catalogue
+from fleetrecover.snapshots.catalogue import Catalogue, make_catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
 from tests.fakes.surveys import container, node, survey
 
 

@@ -5,6 +5,7 @@ import io
 import json
 import zipfile
 
+from fleetrecover.etcd.protobuf import encode_varint
 from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision
 
 
@@ -15,11 +16,38 @@ def snapshot(keys: int = 10) -> bytes:
 
 
 def snapshot_at(at_revision: int, peer: str = "https://10.0.0.1:2380", member_id: int = 1, value: bytes = b"") -> bytes:
-    """A snapshot of a cluster of one member, at a revision."""
+    """A snapshot of a cluster of one member, at a revision. All earlier writes are compacted, and it has no Lease."""
+    return snapshot_of({at_revision: (b"key", value)}, compacted=at_revision, peer=peer, member_id=member_id)
+
+
+def lease(moment: float, node: bytes = b"node1") -> tuple[bytes, bytes]:
+    """The key and the value of a Lease's renewal, as the API server stores it."""
+    spec = bytes_field(1, node) + bytes_field(4, b"\x08" + encode_varint(int(moment)))
+    return b"/registry/leases/kube-node-lease/" + node, b"k8s\0" + bytes_field(2, bytes_field(2, spec))
+
+
+def leased_at(at_revision: int, moment: float) -> bytes:
+    """Like `snapshot_at`, for a cluster whose last write has renewed a Lease."""
+    return snapshot_of({at_revision: lease(moment)}, compacted=at_revision)
+
+
+def uncompacted(at_revision: int, history: bytes = b"first") -> bytes:
+    """A snapshot with every write up to a revision. Another `history` has other values."""
+    return snapshot_of({number: (b"/%d" % number, history) for number in range(2, at_revision + 1)})
+
+
+def snapshot_of(
+    writes: dict[int, tuple[bytes, bytes]], compacted: int = 0, peer: str = "https://10.0.0.1:2380", member_id: int = 1
+) -> bytes:
+    """A snapshot of a cluster of one member, with a key and a value for each revision."""
     member = json.dumps({"id": member_id, "peerURLs": [peer], "name": "etcd"}).encode()
     buckets = {
-        b"key": {revision(at_revision): bytes_field(1, b"key") + (value and bytes_field(5, value))},
-        b"meta": {b"consistent_index": (12).to_bytes(8, "big")},
+        b"key": {
+            revision(number): bytes_field(1, key) + (value and bytes_field(5, value))
+            for number, (key, value) in writes.items()
+        },
+        b"meta": {b"consistent_index": (12).to_bytes(8, "big")}
+        | ({b"finishedCompactRev": revision(compacted)} if compacted else {}),
         b"members": {b"%x" % member_id: member},
     }
     database = DbWriter().build(buckets)

@@ -13,7 +13,9 @@ import pytest
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.model import Fleet, Host
 from fleetrecover.snapshots.bucket import PART, BucketStore, build_upload_metadata, fetch_snapshot_from_s3
-from fleetrecover.snapshots.catalogue import SnapshotState, select_snapshot, snapshot_finding
+from fleetrecover.snapshots.catalogue import select_snapshot
+from fleetrecover.snapshots.copies import SnapshotState
+from fleetrecover.snapshots.findings import snapshot_finding
 from fleetrecover.snapshots.listing import bucket_listing_error, list_snapshots
 from fleetrecover.snapshots.prune import select_expired_uploads
 from fleetrecover.snapshots.store import StoreError, fetch_first_readable_copy
@@ -245,13 +247,13 @@ def test_another_clusters_uploads_are_not_advised_and_do_not_hide_this_clusters(
     fleet, at_1 = fleet_of(server.settings), survey(replace(node(1), host=Host("etcd1", "1")))
     ours = upload(server, tmp_path, 1)
     listed = list_snapshots(fleet, LocalTransport(), survey=here, newest=2)
-    assert (listed.newest_intact, [row.is_from_other_cluster for row in listed.rows]) == (None, [True])
+    assert (listed.youngest_intact, [row.is_from_other_cluster for row in listed.rows]) == (None, [True])
     assert "snapshot restore" not in snapshot_finding(listed, log_readable=False).advice
     for day in range(2, 7):
         theirs = tmp_path / f"rke_etcd_snapshot_2020-01-{day:02}T00:00:00Z.zip"
         theirs.write_bytes(b"never downloaded")
         BucketStore(server.settings, metadata={"fleetrecover-peers": "https://2:2380"}).put(theirs, sha256_of(theirs))
-    assert list_snapshots(fleet, LocalTransport(), survey=at_1, newest=2).newest_intact.first_copy.path == ours
+    assert list_snapshots(fleet, LocalTransport(), survey=at_1, newest=2).youngest_intact.first_copy.path == ours
 
 
 @pytest.mark.slow

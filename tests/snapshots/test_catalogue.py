@@ -13,16 +13,11 @@ from fleetrecover.errors import InputError, Refused
 from fleetrecover.report.snapshots import print_catalogue
 from fleetrecover.shell.schedule import PREFIX
 from fleetrecover.snapshots.archive import ArchiveKind
-from fleetrecover.snapshots.catalogue import (
-    Catalogue,
-    LatestData,
-    SnapshotCopy,
-    SnapshotState,
-    make_catalogue,
-    parse_time_in_name,
-    select_snapshot,
-    snapshot_finding,
-)
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData, make_catalogue, select_snapshot
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.findings import snapshot_finding
+from fleetrecover.snapshots.latest import find_latest
+from fleetrecover.snapshots.names import parse_exact_time
 from fleetrecover.snapshots.prune import select_expired_snapshots
 from fleetrecover.snapshots.store import list_local_snapshots
 from tests.snapshots.files import rke_zip, snapshot
@@ -55,24 +50,28 @@ FILES = (
         ("rke_etcd_snapshot_2019-04-05T10:11:12+02:00", "2019-04-05T08:11:12+00:00"),
         ("c-abcde-rl-xyz_2019-04-05T10:11:12Z.zip", "2019-04-05T10:11:12+00:00"),
         ("2019-04-05T10_11_12Z_etcd", "2019-04-05T10:11:12+00:00"),
-        ("2019-04-05T10:11:12-0530.zip", "2019-04-05T15:41:12+00:00"),
+        ("2019-04-05T10:11:12.5-0530_etcd.zip", "2019-04-05T15:41:12+00:00"),
+        ("fleetrecover-r_2019-04-05T10:11:12Z", "2019-04-05T10:11:12+00:00"),
+        ("etcd-snapshot-cp-20240115-1554459072.zip", "2019-04-05T10:11:12+00:00"),
+        *((name, None) for name in ("2019-04-05T10:11:12Z.zip", "nightly_2019-04-05T10:11:12Z", "etcd-20190405.db")),
+        *((name, None) for name in ("2019-04-05T10:11:12_etcd", "ticket-1554459072", "0001-01-01T00:00:00+08:00_etcd")),
         ("c-abcde-rl-xyz", None),
         ("2019-99-05T10:11:12Z_etcd", None),
     ],
 )
-def test_times_are_parsed_from_snapshot_names(name: str, moment: str | None) -> None:
-    time = parse_time_in_name(name)
+def test_a_time_is_read_only_from_the_names_of_known_programs(name: str, moment: str | None) -> None:
+    time = parse_exact_time(name)
     assert (time.isoformat() if time else None) == moment
 
 
 def test_identical_snapshots_on_several_hosts_share_a_row() -> None:
     made = make_catalogue(FILES, BEST)
     assert len(made.rows) == 6
-    assert made.newest_intact is not None
-    assert made.newest_intact.first_copy.identity == "c" * 64
-    assert made.newest_intact.places == ("etcd1", "(here)")
-    assert made.newest_intact.loss is not None
-    assert (made.newest_intact.loss.revisions, made.newest_intact.loss.minutes) == (10, 1440.0)
+    assert made.youngest_intact is not None
+    assert made.youngest_intact.first_copy.identity == "c" * 64
+    assert made.youngest_intact.places == ("etcd1", "(here)")
+    assert made.youngest_intact.loss is not None
+    assert (made.youngest_intact.loss.revisions, made.youngest_intact.loss.minutes) == (10, 1440.0)
     both = next(row for row in made.rows if row.first_copy.identity == "b" * 64)
     assert both.places == ("etcd2", "etcd3")
 
@@ -153,17 +152,10 @@ def test_no_restore_is_advised_if_the_wal_of_an_older_database_reaches_the_snaps
     assert (snapshot_finding(make_catalogue(files, best), log_readable=True) is not None) is advised
 
 
-def test_latest_is_the_newest_intact_snapshot_unless_one_has_that_name() -> None:
-    assert select_snapshot(make_catalogue(FILES), "latest").first_copy.revision == 90
-    assert select_snapshot(make_catalogue(FILES[:3]), "latest").first_copy.revision == 12
-    assert (
-        select_snapshot(
-            make_catalogue((*FILES, found("etcd1", "latest.zip", "e" * 64, 5))), "latest"
-        ).first_copy.revision
-        == 5
-    )
-    with pytest.raises(InputError, match="no snapshot called latest"):
-        select_snapshot(make_catalogue([replace(FILES[0], foreign=True)]), "latest")
+def test_the_latest_is_intact_and_of_this_cluster() -> None:
+    assert find_latest(make_catalogue(FILES).rows).row.revision == 90
+    assert find_latest(make_catalogue(FILES[:3]).rows).row.revision == 12
+    assert find_latest(make_catalogue([replace(FILES[0], foreign=True)]).rows) is None
 
 
 def test_on_a_terminal_each_point_in_time_has_one_line() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Problem
-from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.copies import SnapshotState
 from fleetrecover.snapshots.from_member import MemberFetcher, parse_member_db_location
 from fleetrecover.snapshots.transfer import ignore_progress
 from tests.etcd.writers import etcd_db

@@ -16,9 +16,9 @@ from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.shell.packed import PackedDatabase, summarize_database
 from fleetrecover.snapshots import archive
-from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.copies import SnapshotRow, SnapshotState
 from fleetrecover.snapshots.finder import SnapshotFinder
-from fleetrecover.snapshots.store import HostStore, list_local_snapshots
+from fleetrecover.snapshots.store import HostStore, LocalStore, list_local_snapshots, look_up_writes
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.reader import NodeReader
 from tests.etcd import cases
@@ -26,7 +26,7 @@ from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision
 from tests.fakes.local import LocalTransport, Quiet
 from tests.fakes.surveys import node, survey
 from tests.shell.shells import EACH_SHELL, program
-from tests.snapshots.files import database_of, rke_zip, snapshot, zip_of
+from tests.snapshots.files import database_of, lease, rke_zip, snapshot, snapshot_of, uncompacted, zip_of
 
 SECRET = b"a secret value"
 WHOLE = snapshot(400)
@@ -87,6 +87,7 @@ READ_ON_THE_NODE = {
     "real.gz": gzip.compress(WHOLE),
     "copy.gz": gzip.compress(etcd_db(400)),
     "wrong-checksum.zip": rke_zip("a", WHOLE[:-32] + bytes(32)),
+    "leases.zip": rke_zip("leases", snapshot_of({at: lease(1000 + at, b"n%d" % (at % 3)) for at in range(2, 400)})),
     "no-keys": snapshot(0),
     "inline": snapshot(2),
     "deep": sealed(etcd_db(2000, inline=False, below=3)),
@@ -238,14 +239,14 @@ class TestChoice:
         assert transport.names.count("snapshot-fetch") == downloads
         return file.content.keys, transport.names.count("snapshot-facts")
 
-    def test_a_name_and_latest_verify_only_the_download(self):
+    def test_a_name_verifies_only_the_download_and_latest_the_newest_six(self):
         assert self.find("2020-01-02T00:00:00Z_etcd") == (2, 0)
         assert self.find("2020-01-03T00:00:00Z_etcd.zip@etcd1") == (3, 0)
-        assert self.find("latest") == (6, 0)
+        assert self.find("latest") == (6, 6)
 
     def test_latest_passes_over_a_damaged_snapshot(self):
         self.save(6, snapshot(6)[:-32] + bytes(32))
-        assert self.find("latest", downloads=2) == (5, 2)
+        assert self.find("latest") == (5, 6)
 
     def test_an_old_snapshot_that_was_unzipped_today_is_not_the_latest(self):
         (self.directory / "unzipped").write_bytes(snapshot(2))
@@ -295,3 +296,47 @@ def test_a_name_selects_the_intact_file_with_the_most_data(tmp_path, copies, hol
 def test_the_row_of_a_revision_bump_counts_as_a_revision_but_not_as_a_key(tmp_path):
     [row] = read_both_ways(tmp_path, {"bumped": READ_ON_THE_NODE["bumped"]}, LocalTransport())
     assert (row.revision, row.keys) == (10**9, 400)
+
+
+def after_leases(keys):
+    return snapshot_of({at: lease(1000 + at) if at < 10 else (b"/%d" % at, bytes(3000)) for at in range(2, 10 + keys)})
+
+
+@pytest.mark.parametrize(
+    ("content", "renewed"),
+    [
+        pytest.param(READ_ON_THE_NODE["leases.zip"], 1396, id="the earliest of the last four"),
+        pytest.param(snapshot_of({2: lease(1000), 3: lease(9000, b"fast")}), 1000, id="a fast clock"),
+        pytest.param(snapshot_of({2: lease(5, b"dead"), 8: lease(1000)}, compacted=7), 1000, id="a dead node"),
+        pytest.param(snapshot_of({2: lease(5, b"dead"), 4: lease(1000)}, compacted=7), 1000, id="all compacted"),
+        pytest.param(snapshot_of({2: (lease(1)[0], b"k8s:enc:aescbc:v1:a:x")}), None, id="encrypted"),
+        pytest.param(snapshot_of({2: (b"/copy", b"".join(lease(1000)))}), None, id="inside another key"),
+        pytest.param(after_leases(100), 1006, id="a burst of writes after them"),
+        pytest.param(after_leases(3000), None, id="long before the end"),
+    ],
+)
+def test_every_reader_takes_the_time_from_the_last_leases(tmp_path, monkeypatch, content, renewed):
+    transport = LocalTransport()
+    [row] = read_both_ways(tmp_path, {"a": content}, transport)
+    assert (row.recent.renewed, "snapshot-fetch" in transport.names) == (renewed, False)
+    monkeypatch.setattr("fleetrecover.snapshots.store.COUNTED", 0)  # a large bare file is read without perl
+    assert HostStore(node(1).host, transport, str(tmp_path)).files()[0].recent == row.recent
+
+
+def test_a_node_that_keeps_few_pages_still_finds_the_last_ones(tmp_path, monkeypatch):
+    monkeypatch.setattr(bounds, "RECENT_PAGES", 4 * 4096)
+    transport = LocalTransport()
+    [row] = read_both_ways(tmp_path, {"a.zip": READ_ON_THE_NODE["leases.zip"]}, transport)
+    assert (row.recent.renewed, "snapshot-fetch" in transport.names) == (1396, False)
+
+
+def test_both_readers_find_the_same_in_the_place_of_other_snapshots_last_writes(tmp_path):
+    deleted = sealed(database_of((b"/2", b"first"), (b"/2", None)))
+    files = {"a": uncompacted(900), "b": uncompacted(40), "c": uncompacted(50, b"other"), "d": uncompacted(950)}
+    row, *others = (SnapshotRow((file,)) for file in read_both_ways(tmp_path, files | {"e": deleted}, LocalTransport()))
+    transport = LocalTransport()
+    on_node = look_up_writes(HostStore(node(1).host, transport, str(tmp_path)), row, others).first_copy.recent
+    assert on_node == look_up_writes(LocalStore(tmp_path), row, others).first_copy.recent
+    assert [other.first_copy.recent.last in on_node.asked for other in others] == [True, False, False, False]
+    assert [write.checksum is None for write in on_node.asked] == [False, False, False, True]
+    assert "snapshot-fetch" not in transport.names

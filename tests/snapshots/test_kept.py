@@ -1,29 +1,32 @@
 """A snapshot with data that a run gave up outlives its maker's retention, and hosts do not prune each other's files."""
 
-import shlex
+import io
+import os
 from dataclasses import replace
+from functools import partial
 from unittest import mock
 
 import pytest
 
-from fleetrecover.facts import DataDir, KeptData, Proof, RunDir
+from fleetrecover.facts import KeptData, Proof, RunDir
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
-from fleetrecover.planning.space import JOIN_MARGIN
-from fleetrecover.shell.schedule import PREFIX
-from fleetrecover.snapshots.kept import keep_marked_snapshots
+from fleetrecover.shell.kept import HIDDEN_FOLDER
+from fleetrecover.shell.schedule import PREFIX, LostRevisions
+from fleetrecover.snapshots.archive import write_snapshot_zip
+from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.kept import GivenUp, describe_coming_moves, keep_marked_snapshots, move_kept_snapshots_back
 from fleetrecover.snapshots.marks import (
     mark_snapshots_ahead_of_recovery,
     mark_snapshots_ahead_of_restore,
     release_marks_of_undone_restore,
 )
 from fleetrecover.snapshots.prune import plan_pruning
-from fleetrecover.snapshots.store import HostStore, StoreError
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.cache import ReadCache
 from tests.fakes.backups import DAY, HOUR, TOP, BackedUpCluster, stamp
 from tests.fakes.local import Quiet
 from tests.shell.shells import EACH_SHELL
-from tests.snapshots.files import snapshot_at
+from tests.snapshots.files import leased_at, rke_zip, snapshot_at, uncompacted
 
 
 @pytest.fixture
@@ -49,7 +52,7 @@ def test_only_the_snapshot_ahead_is_kept_named_and_listed_until_it_is_deleted(cl
     assert cluster.latest_revision() == revision
     take(cluster)
     assert cluster.type("prune --keep 1 --yes prod")[0] == 0
-    kept = f"rke/fleetrecover/kept/{ahead}"
+    kept = f"rke/fleetrecover/kept/revision-{revision}-{ahead}"
     assert f"stays until you delete {TOP}/{kept}" in cluster.type("list --no-loss")[1]
     (cluster.directory / "etcd1" / kept).unlink()
     assert ahead not in cluster.type("list --no-loss")[1]
@@ -62,255 +65,176 @@ def test_a_restore_of_the_latest_keeps_and_says_nothing(cluster):
 
 
 def kept_path(cluster):
-    [name] = cluster.kept_files()
-    return cluster.directory / "etcd1/rke/fleetrecover/kept" / name
+    [path] = (cluster.directory / "etcd1/rke/fleetrecover/kept").iterdir()
+    return path
 
 
-@pytest.mark.parametrize("form", ["nightly.db", "etcd-%Y%m%d.db"])
-def test_a_name_that_a_job_uses_again_is_copied_and_outlives_an_overwrite(cluster, form):
-    _, *restored = take(cluster)
-    name, revision, _ = take(cluster, form)
-    cluster.restore(*restored)
-    assert kept_path(cluster).name.endswith(f"-{name}")
-    assert cluster.restore(*restored) == "", "it is named by the run that gave it up"
-    cluster.store("etcd1", name)
-    assert kept_path(cluster).read_bytes() == snapshot_at(revision)
+def fetch(cluster, wanted):
+    survey = cluster.survey()
+    finder = SnapshotFinder(survey.fleet, cluster, Quiet(), ignore_progress, survey=survey)
+    return finder.find_and_fetch(wanted, cluster.directory)[1].content.revision
 
 
-def test_a_name_with_a_time_is_linked_and_takes_no_space(cluster):
-    _, *restored = take(cluster)
-    name, *_ = take(cluster, "etcd-%Y%m%d-%H%M.db")
-    cluster.restore(*restored)
-    assert kept_path(cluster).samefile(cluster.path_of("etcd1", name))
+def undo(cluster, run="r0"):
+    cluster.run_dirs, events = (RunDir(run, f"{TOP}/runs/{run}", None),), mock.Mock()
+    move_kept_snapshots_back(cluster.survey(), cluster, events, run)
+    return [call.args[0] for call in events.note.call_args_list]
 
 
-def test_a_past_date_in_a_name_may_be_a_fixed_one_so_the_file_outlives_an_overwrite(cluster):
-    _, *restored = take(cluster)
-    name, revision, _ = take(cluster, "k8s-%Y%m%d-Fri.db")
-    cluster.now += 3 * DAY
-    assert "stays in" in cluster.restore(*restored)
-    cluster.store("etcd1", name)
-    assert kept_path(cluster).read_bytes() == snapshot_at(revision)
-
-
-def limit_disk(
-    cluster, monkeypatch, free, *, size=10 << 20, etcd="another disk", holds="/var/lib/*", has_kubernetes=True
-):
-    """Leave `free` KiB of `size` beside the snapshots, on a disk that also `holds` other directories. Copies take from that."""
-    cluster.more_facts = {"data": DataDir("/etcd", "/etcd", True, True, "/runs")}
-    if has_kubernetes:
-        (cluster.directory / "etcd1/etc/kubernetes").mkdir(parents=True, exist_ok=True)
-    of_etcd = {"this disk": f"{size} $left", "this pool": f"{2 * size} $left", "another disk": f"{2 * size} {size}"}
-    stat = f"""stat() {{
-  [ "$1" = -f ] || {{ command stat "$@"; return; }}
-  left=$(({free} - $(cat {TOP}/rke/fleetrecover/kept/[!l]* 2>/dev/null | wc -c) / 1024))
-  case $3 in
-    '%a %S') echo $left 1024; return ;;
-    '%b * %S') echo '{size} * 1024'; return ;;
-  esac
-  shift 3
-  for each; do
-    case $each in
-      /etcd) echo {of_etcd[etcd]} ;;
-      */kept|{holds}) echo {size} $left ;;
-      *) echo {size} {size} ;;
-    esac
-  done
-}}
-"""
-    run_script = cluster.run_script
-    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, stat + text, sent))
-
-
-@pytest.mark.parametrize(("spare", "is_copied"), [(0, True), (-2, False)])
-@pytest.mark.parametrize("etcd", ["this disk", "this pool", "another disk"])
-def test_a_copy_leaves_etcds_margin_free_on_etcds_disk_and_its_own_size_elsewhere(
-    cluster, monkeypatch, spare, etcd, is_copied
-):
-    _, *restored = take(cluster)
-    _, revision, _ = take(cluster, "nightly.db")
-    size = len(snapshot_at(revision)) // 1024
-    reserve = size if etcd == "another disk" else JOIN_MARGIN // 1024
-    limit_disk(cluster, monkeypatch, size + 1024 + reserve + spare, etcd=etcd)
-    ending = cluster.restore(*restored)
-    assert ("stays in" in ending, "not from an overwrite" in ending) == (is_copied, not is_copied)
-    assert ("stays until you delete" in cluster.type("list --no-loss")[1]) is is_copied
-    assert kept_path(cluster).samefile(cluster.path_of("etcd1", "nightly.db")) is not is_copied
+def planned_moves(cluster, revision):
+    return "".join(describe_coming_moves(cluster.survey(), cluster, ReadCache(), GivenUp([LostRevisions(revision)])))
 
 
 @pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.sampled(first=1)
-@pytest.mark.parametrize(
-    ("percent", "copied"),
-    [
-        (17.5, ["Mon", "Sun"]),
-        (16.5, ["Mon"]),
-        (15.5, ["Mon", "Sun", "Sat"]),  # the first copy may cross a threshold
-        (11.5, ["Mon"]),
-        (5.5, ["Mon", "Sun", "Sat"]),
-    ],
-)
-def test_further_copies_cross_no_eviction_threshold(cluster, monkeypatch, shell, percent, copied):
+def test_a_name_that_a_job_may_use_again_moves_as_planned_and_an_undo_moves_it_back(cluster, shell):
     cluster.shell = shell
     _, *restored = take(cluster)
-    days = ["Sat", "Sun", "Mon"]
-    for day in days:
-        take(cluster, f"{day}.db", value=bytes(1 << 20))
-    limit_disk(cluster, monkeypatch, int(percent * 1024), size=100 * 1024)
-    promised, _, exposed = cluster.restore(*restored).partition("until you delete it")
-    assert {day for day in days if f"{day}.db" in promised} == set(copied)
-    assert {day for day in days if f"{day}.db" in exposed} == set(days) - set(copied)
-    assert {day for day in days if cluster.path_of("etcd1", f"{day}.db").stat().st_nlink == 1} == set(copied)
+    name, revision, _ = take(cluster, "it's %Y%m%d-%H%M.db")
+    inode = cluster.path_of("etcd1", name).stat().st_ino
+    assert name in planned_moves(cluster, restored[0]) and planned_moves(cluster, revision) == ""
+    assert "stays in" in cluster.restore(*restored)
+    assert (kept_path(cluster).name, kept_path(cluster).stat().st_ino) == (f"revision-{revision}-{name}", inode)
+    assert name not in cluster.files() and fetch(cluster, name) == fetch(cluster, f"{name}@etcd1") == revision
+    assert undo(cluster) == undo(cluster) == []
+    assert (cluster.path_of("etcd1", name).stat().st_ino, cluster.kept_files()) == (inode, set())
 
 
-def test_the_highest_revision_may_cross_a_threshold_behind_a_newer_file(cluster, monkeypatch):
-    _, *restored = take(cluster)
-    for day in ("Sun", "Mon"):
-        take(cluster, f"{day}.db", value=bytes(1 << 20))
-    cluster.now += DAY
-    cluster.store("etcd1", "Sun.db", cluster.path_of("etcd1", "Sun.db").read_bytes())
-    limit_disk(cluster, monkeypatch, int(16.5 * 1024), size=100 * 1024)
-    assert "hard link" not in cluster.restore(*restored)
-    assert cluster.path_of("etcd1", "Mon.db").stat().st_nlink == 1
-
-
-def test_a_later_run_copies_what_an_earlier_one_could_only_link(cluster, monkeypatch):
+def test_a_new_file_takes_the_name_and_neither_an_undo_nor_a_later_run_touches_it(cluster):
     _, *restored = take(cluster)
     _, revision, _ = take(cluster, "nightly.db")
-    with monkeypatch.context() as patch:
-        limit_disk(cluster, patch, 0)
-        assert "hard link" in cluster.restore(*restored)
-    assert "stays in" in cluster.restore(*restored)
-    cluster.store("etcd1", "nightly.db")
-    [copy] = (cluster.directory / "etcd1/rke/fleetrecover/kept").glob("kept-*")
-    assert copy.read_bytes() == snapshot_at(revision)
+    cluster.restore(*restored)
+    _, *current = take(cluster, "nightly.db")
+    assert (fetch(cluster, "nightly.db"), fetch(cluster, kept_path(cluster).name)) == (current[0], revision)
+    assert (undo(cluster), cluster.restore(*current, run="r1")) == ([], "")
+    assert cluster.path_of("etcd1", "nightly.db").read_bytes() == snapshot_at(current[0])
+    assert kept_path(cluster).read_bytes() == snapshot_at(revision)
 
 
-@pytest.mark.parametrize("form", ["%Y-%m-%dT%H:%M:%SZ_etcd", "hour-%H.db"])
-def test_each_snapshot_is_kept_before_the_next_is_read(cluster, monkeypatch, form):
+def test_a_move_back_that_fails_is_reported(cluster, monkeypatch):
     _, *restored = take(cluster)
-    take(cluster, form)
-    newest, *_ = take(cluster, form)
-    open_newest = HostStore.open_newest
-
-    def fail_after_one(*arguments):
-        yield next(open_newest(*arguments))
-        raise StoreError("the connection was lost")
-
-    monkeypatch.setattr(
-        "fleetrecover.snapshots.kept.HostStore", type("Cut", (HostStore,), {"open_newest": fail_after_one})
-    )
-    assert "could not be read" in cluster.restore(*restored)
-    assert kept_path(cluster).name.endswith(newest)
+    take(cluster, "nightly.db")
+    cluster.restore(*restored)
+    with_failing(cluster, monkeypatch, "mv")
+    assert ["Read-only" in note for note in undo(cluster)] == [True] and cluster.kept_files() == {"nightly.db"}
 
 
-def test_a_file_that_does_not_fit_takes_no_room_from_the_next(cluster, monkeypatch):
+def test_two_files_of_one_name_and_revision_are_both_kept(cluster):
     _, *restored = take(cluster)
-    take(cluster, "Sun.db", value=bytes(1 << 20))
-    take(cluster, "Mon.db", value=bytes(4 << 20))
-    limit_disk(cluster, monkeypatch, 4 * 1024, size=25 * 1024)
-    promised, _, exposed = cluster.restore(*restored).partition("until you delete it")
-    assert "Sun.db" in promised and "Mon.db" in exposed
+    for value in (b"first", b"second"):
+        cluster.now += HOUR
+        cluster.store("etcd1", "nightly.db", snapshot_at(restored[0] + 5, value=value))
+        cluster.restore(*restored)
+    assert len({path.read_bytes() for path in cluster.directory.glob("etcd1/rke/fleetrecover/kept/*")}) == 2
+
+
+def zip_of_save(entry, revision):
+    sink, data = io.BytesIO(), snapshot_at(revision)
+    write_snapshot_zip(io.BytesIO(data), sink, entry, len(data), comment=b'{"kind":"fleetrecover-members"}')
+    return sink.getvalue()
 
 
 @pytest.mark.parametrize(
-    ("percent", "holds", "has_kubernetes", "is_copied"),
+    ("name", "pack", "is_linked"),
     [
-        (16.5, "/var/lib/containerd/*", True, False),
-        (16.5, "/var/lib/docker", True, True),  # an empty directory that a move has left
-        (16.5, "/var/lib/containerd/*", False, True),
-        (16.5, "/var/lib/kubelet", True, True),
-        (11.5, "/var/lib/kubelet", True, False),
-        (11.5, "/backups", True, True),
+        ("2027-01-15T12:00:00Z_etcd", snapshot_at, True),
+        ("before.zip", partial(zip_of_save, "before"), True),
+        ("nightly.zip", partial(zip_of_save, "before"), False),
+        ("nightly.zip", lambda revision: rke_zip("nightly", snapshot_at(revision)), False),
     ],
+    ids=["RKE's timer", "snapshot save", "a job's copy of that", "RKE, by a job's name"],
 )
-def test_a_threshold_applies_only_where_a_kubelet_has_it(
-    cluster, monkeypatch, percent, holds, has_kubernetes, is_copied
-):
+def test_only_a_name_that_is_written_once_stays_in_place(cluster, name, pack, is_linked):
     _, *restored = take(cluster)
-    for day in ("Sun", "Mon"):
-        take(cluster, f"{day}.db", value=bytes(1 << 20))
-    limit_disk(cluster, monkeypatch, int(percent * 1024), size=100 * 1024, holds=holds, has_kubernetes=has_kubernetes)
+    cluster.store("etcd1", name, pack(restored[0] + 1))
+    assert bool(planned_moves(cluster, restored[0])) is not is_linked
+    assert name in cluster.restore(*restored)
+    assert (name in cluster.files(), kept_path(cluster).stat().st_nlink) == (is_linked, 1 + is_linked)
+    assert cluster.restore(*restored) == "", "it is named by the run that gave it up"
+
+
+@pytest.mark.parametrize(("target", "is_linked"), [("2027-01-15T12:00:00Z_etcd", True), ("monday.db", False)])
+def test_a_symbolic_links_target_is_judged_by_its_own_name(cluster, target, is_linked):
+    _, *restored = take(cluster)
+    take(cluster, target)
+    cluster.path_of("etcd1", "current").symlink_to(target)
     cluster.restore(*restored)
-    assert (cluster.path_of("etcd1", "Sun.db").stat().st_nlink == 1) is is_copied
+    assert (cluster.kept_files(), target in cluster.files()) == ({target}, is_linked)
+    assert not kept_path(cluster).is_symlink()
 
 
-def break_links(cluster, monkeypatch):
-    run_script, fault = cluster.run_script, 'ln() { echo "Invalid cross-device link" >&2; return 1; }\n'
-    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
+def limit_disk(cluster, monkeypatch, percent):
+    """Make `kept` another file system of 100 MiB, of which that much is free before any copy."""
+    fakes = f"""stat() {{
+  case $1$3 in
+    '-f%a %S') echo $(({int(percent * 1024)} - $(cat {TOP}/rke/fleetrecover/kept/* 2>/dev/null | wc -c) / 1024)) 1024 ;;
+    '-f%b * %S') echo '102400 * 1024' ;;
+    *) command stat "$@" ;;
+  esac
+}}
+ln() {{ case $2 in */fleetrecover/kept/*) echo "Invalid cross-device link" >&2; return 1 ;; esac; command ln "$@"; }}
+"""
+    run_script = cluster.run_script
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fakes + text, sent))
 
 
-@pytest.mark.parametrize(("percent", "is_copied"), [(17.5, True), (15.5, False), (9, False)])
-def test_a_copy_in_place_of_a_failed_link_leaves_15_percent_free(cluster, monkeypatch, percent, is_copied):
-    _, *restored = take(cluster)
-    take(cluster, value=bytes(1 << 20))
-    limit_disk(cluster, monkeypatch, int(percent * 1024), size=100 * 1024)
-    break_links(cluster, monkeypatch)
-    assert ("could not be kept" not in cluster.restore(*restored)) is is_copied
-    assert bool(cluster.kept_files()) is is_copied
-
-
-def test_a_name_that_may_be_overwritten_is_copied_before_one_whose_link_has_failed(cluster, monkeypatch):
+@pytest.mark.parametrize(("percent", "is_copied"), [(17.5, True), (16.5, False)])
+def test_a_target_outside_the_directory_is_only_copied(cluster, monkeypatch, percent, is_copied):
     _, *restored = take(cluster)
     take(cluster, "nightly.db", value=bytes(1 << 20))
-    take(cluster, value=bytes(1 << 20))
-    limit_disk(cluster, monkeypatch, int(16.5 * 1024), size=100 * 1024)
-    break_links(cluster, monkeypatch)
-    cluster.restore(*restored)
-    assert kept_path(cluster).name.endswith("nightly.db")
+    outside = cluster.path_of("etcd1", "nightly.db").rename(cluster.directory / "etcd1/elsewhere.db")
+    cluster.path_of("etcd1", "nightly.db").symlink_to(outside)
+    limit_disk(cluster, monkeypatch, percent)
+    assert ("could not be kept" in cluster.restore(*restored)) is not is_copied
+    assert (outside.stat().st_nlink, cluster.kept_files()) == (1, {"nightly.db"} if is_copied else set())
 
 
-def test_no_copy_replaces_a_kept_file(cluster):
+def test_another_file_system_gets_the_highest_revisions_and_the_rest_is_hidden(cluster, monkeypatch):
     _, *restored = take(cluster)
-    name, revision, _ = take(cluster, "etcd-%Y%m%d-%H%M.db")
-    cluster.restore(*restored)
-    cluster.path_of("etcd1", name).unlink()
-    _, *restored = take(cluster)
-    cluster.now += HOUR
-    cluster.write()
-    cluster.store("etcd1", name)
-    assert "could not be kept" in cluster.restore(*restored)
-    assert (cluster.directory / "etcd1/rke/fleetrecover/kept" / name).read_bytes() == snapshot_at(revision)
+    exact, *_ = take(cluster, value=bytes(1 << 20))
+    _, sunday, _ = take(cluster, "Sun.db", value=bytes(1 << 20))
+    _, _, taken = take(cluster, "Mon.db", value=bytes(1 << 20))
+    os.utime(cluster.path_of("etcd1", "Sun.db"), (taken + 1,) * 2)
+    limit_disk(cluster, monkeypatch, 17.5)
+    assert "could not" not in cluster.restore(*restored)
+    assert cluster.kept_files() == {"Mon.db"} and {"Mon.db", exact} < cluster.files()
+    hidden = {path.name.split("-", 2)[2]: path for path in cluster.path_of("etcd1", HIDDEN_FOLDER).iterdir()}
+    assert {name: path.stat().st_nlink for name, path in hidden.items()} == {"Sun.db": 1, exact: 2}
+    assert hidden["Sun.db"].name in cluster.type("list --no-loss")[1] and fetch(cluster, "Sun.db") == sunday
+    assert undo(cluster) == [] and "Sun.db" in cluster.files()
 
 
-def test_a_link_that_its_job_has_overwritten_does_not_count_as_keeping_the_new_data(cluster, monkeypatch):
-    _, *restored = take(cluster)
-    take(cluster, "nightly.db")
-    with monkeypatch.context() as patch:
-        limit_disk(cluster, patch, 0)
-        assert "hard link" in cluster.restore(*restored)
-    _, *restored = take(cluster)
-    _, revision, _ = take(cluster, "nightly.db")
-    assert "stays in" in cluster.restore(*restored)
-    cluster.store("etcd1", "nightly.db")
-    [copy] = (cluster.directory / "etcd1/rke/fleetrecover/kept").glob("kept-*")
-    assert copy.read_bytes() == snapshot_at(revision)
-
-
-def test_a_copy_that_fails_leaves_only_a_link(cluster, monkeypatch):
+def test_a_copy_that_fails_leaves_no_part(cluster, monkeypatch):
+    limit_disk(cluster, monkeypatch, 50)
     run_script, fault = cluster.run_script, 'cp() { : > "$3"; echo "No space left on device" >&2; return 1; }\n'
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
     _, *restored = take(cluster)
     take(cluster, "nightly.db")
-    assert "No space left on device" in cluster.restore(*restored)
-    assert kept_path(cluster).samefile(cluster.path_of("etcd1", "nightly.db"))
+    assert HIDDEN_FOLDER in cluster.restore(*restored)
+    assert not list((cluster.directory / "etcd1/rke/fleetrecover/kept").iterdir())
 
 
-def test_a_link_of_0_11_0_is_not_promised_once_its_job_has_overwritten_it(cluster):
-    _, _, taken = take(cluster, "nightly.db")
-    link = cluster.directory / "etcd1/rke/fleetrecover/kept" / stamp(taken, "kept-%Y%m%dT%H%M%SZ-nightly.db")
-    link.parent.mkdir(parents=True)
-    link.hardlink_to(cluster.path_of("etcd1", "nightly.db"))
-    take(cluster, "nightly.db")
-    listed = cluster.type("list --no-loss")[1]
-    assert "whenever its job overwrites it" in listed and "stays until" not in listed
+@pytest.mark.parametrize(
+    ("later_file", "moves"),
+    [
+        pytest.param(lambda now: leased_at(10, now - DAY), False, id="earlier Leases"),
+        pytest.param(lambda now: leased_at(10, now), True, id="later Leases"),
+        pytest.param(lambda _: uncompacted(10), False, id="a write that is restored"),
+        pytest.param(lambda _: uncompacted(10, b"wiped"), True, id="another history"),
+    ],
+)
+def test_a_later_file_with_a_lower_revision_moves_unless_it_is_shown_to_be_a_copy(cluster, later_file, moves):
+    (cluster.directory / "restored").write_bytes(uncompacted(20))
+    given_up = GivenUp([LostRevisions(0, 20, since=cluster.now)], cluster.directory / "restored")
+    cluster.now += HOUR
+    cluster.store("etcd1", "fetched.db", later_file(cluster.now))
+    assert bool(describe_coming_moves(cluster.survey(), cluster, ReadCache(), given_up)) is moves
+    undated = replace(given_up, lost=[LostRevisions(0, 20, since=0)])
+    assert not describe_coming_moves(cluster.survey(), cluster, ReadCache(), undated)
 
 
 def restore_and_undo(cluster, run, restored, old_revision, events=None):
     """Restore as the run `run`, and do what its undo does to the marks. The old data is at `old_revision`."""
-    cluster.more_facts = {"data": DataDir(f"{TOP}/data/etcd", f"{TOP}/data/etcd", True, True, f"{TOP}/runs")}
-    for host in cluster.hosts:
-        (cluster.directory / host / "runs" / run).mkdir(parents=True)
     cluster.restore(*restored, run=run)
     parts = {"original": old_revision, "withdrawn": cluster.revision}
     backups = tuple(KeptData(f"{TOP}/runs/{run}/{part}", revision=revision) for part, revision in parts.items())
@@ -348,26 +272,13 @@ def test_an_undo_leaves_the_marks_of_an_earlier_restore_of_the_same_snapshot(clu
     assert named_as_ahead(cluster) == {ahead}
 
 
-def test_a_file_that_cannot_be_linked_is_copied(cluster, monkeypatch):
+def test_a_file_that_can_be_neither_linked_nor_copied_stays_in_place_and_is_named(cluster, monkeypatch):
     with_failing(cluster, monkeypatch, "ln")
+    with_failing(cluster, monkeypatch, "cp")
     _, *restored = take(cluster)
-    ahead, revision, _ = take(cluster)
-    assert "stays in" in cluster.restore(*restored)
-    assert (kept_path(cluster).name, kept_path(cluster).read_bytes()) == (ahead, snapshot_at(revision))
-
-
-def test_without_a_link_or_a_copy_the_ending_says_when_the_file_goes_and_how_to_copy_it(cluster, monkeypatch):
-    run_script = cluster.run_script
-    with_failing(cluster, monkeypatch, "ln")
-    limit_disk(cluster, monkeypatch, 0)
-    _, *restored = take(cluster)
-    ahead, _, taken = take(cluster)
-    ending = cluster.restore(*restored)
-    assert f"RKE deletes {ahead} after {stamp(taken + 72 * HOUR, '%Y-%m-%d %H:%M')} UTC" in ending
-    assert not cluster.kept_files()
-    typed = run_script("etcd1", shlex.split(ending.split("`")[1])[-1])
-    assert typed.returncode == 0
-    assert cluster.kept_files() == {ahead}
+    ahead, *_ = take(cluster)
+    assert f"{ahead}. That data could not be kept" in cluster.restore(*restored)
+    assert ahead in cluster.files() and not cluster.kept_files()
 
 
 @pytest.mark.parametrize("shared", ["rke/snapshots", "rke"])
@@ -435,12 +346,11 @@ def test_another_clusters_snapshot_and_one_without_a_mark_are_not_kept(cluster):
 
 
 @pytest.mark.parametrize(
-    ("form", "copies", "is_found"), [("copy-{}.db", 2, True), ("copy-{}.db", 3, False), ("{}-%Y%m%d-%H%M", 1, False)]
+    ("form", "copies", "is_found"), [("z{}.db", 2, True), ("z{}.db", 3, False), ("a{}.db", 9, True)]
 )
-def test_the_search_for_snapshots_ahead_passes_over_two_new_copies_of_an_old_one(cluster, form, copies, is_found):
-    """A file with a time in its name is no copy, so all files before it are older."""
+def test_the_search_for_snapshots_ahead_ends_after_three_others_by_time_and_by_name(cluster, form, copies, is_found):
     _, *restored = take(cluster)
-    take(cluster)
+    take(cluster, "nightly.db")
     for number in range(copies):
         cluster.now += HOUR
         cluster.store("etcd1", stamp(cluster.now, form.format(number)), snapshot_at(restored[0]))
@@ -456,7 +366,7 @@ def test_a_host_that_cannot_be_used_is_left_out_of_marking_and_keeping(cluster):
     seen, transport, events = replace(cluster.survey(), nodes=(broken, second)), mock.Mock(), mock.Mock()
     assert not broken.is_accessible
     release_marks_of_undone_restore(seen, transport, events, "r1")
-    assert keep_marked_snapshots(replace(seen, nodes=(broken,)), transport, ReadCache()).text == ""
+    assert keep_marked_snapshots(replace(seen, nodes=(broken,)), transport, ReadCache(), "r1", GivenUp([])).text == ""
     assert transport.mock_calls == events.mock_calls == []
     ahead, *_ = take(cluster)
     mark_snapshots_ahead_of_restore(seen, cluster, events, ChosenSnapshot("", "", "", 0, 1), run="r1")
@@ -469,14 +379,6 @@ def test_a_damaged_file_among_the_marked_does_not_end_the_search(cluster):
     cluster.now += HOUR
     cluster.store("etcd1", stamp(cluster.now), b"no database")
     assert "could not" not in cluster.restore(*restored) and cluster.kept_files() == {ahead}
-
-
-def test_a_rancher_snapshot_that_cannot_be_kept_is_named_with_its_expiry(cluster, monkeypatch):
-    _, *restored = take(cluster)
-    take(cluster, "c-abcde-rl-x7k2p_%Y-%m-%dT%H:%M:%SZ")
-    with_failing(cluster, monkeypatch, "ln")
-    with_failing(cluster, monkeypatch, "cp")
-    assert "Rancher deletes c-abcde-rl-x7k2p_" in cluster.restore(*restored)
 
 
 def test_a_counter_that_looks_like_a_time_of_day_does_not_end_the_search(cluster):

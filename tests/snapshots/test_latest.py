@@ -1,75 +1,28 @@
 """`latest` is this cluster's newest intact snapshot, in any time zone, a shared bucket or a crowded directory."""
 
+import gzip
+import itertools
 import os
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 
 import pytest
 
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.model import Result
 from fleetrecover.shell.base import TIMED_OUT
-from fleetrecover.snapshots.catalogue import make_catalogue, select_snapshot, snapshot_finding
 from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.findings import snapshot_finding
 from fleetrecover.snapshots.listing import list_snapshots, list_snapshots_at_path
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.cache import ReadCache
 from tests.fakes import surveys
 from tests.fakes.bucket import SETTINGS, MemoryBucket
 from tests.fakes.local import LocalTransport, Quiet
-from tests.snapshots.files import snapshot_at
-from tests.snapshots.test_prune import file
+from tests.snapshots.files import leased_at, snapshot_at
 
 NOW = datetime(2026, 3, 1, tzinfo=UTC)
 THEIRS = snapshot_at(99, "https://10.9.9.9:2380", member_id=77)
-
-
-@pytest.mark.parametrize(
-    ("hours_in_name", "zone", "revision", "is_latest"),
-    [
-        pytest.param(8, "", 20, True, id="east"),
-        pytest.param(-8, "", 20, True, id="west"),
-        pytest.param(-8, "", 5, False, id="copied today"),
-        pytest.param(-48, "", 20, False, id="from before a rebuild"),
-    ],
-)
-def test_a_file_just_written_is_the_latest_if_a_time_zone_and_its_revision_allow_it(
-    hours_in_name, zone, revision, is_latest
-):
-    name = f"nightly-{NOW + timedelta(hours=hours_in_name):%Y%m%d-%H%M%S}{zone}"
-    written = replace(file("etcd1", name), mtime=NOW.timestamp(), revision=revision)
-    an_hour_ago = replace(file("etcd1", "2026-02-28T23:00:00Z_etcd"), revision=10)
-    latest = select_snapshot(make_catalogue([an_hour_ago, written], now=NOW), "latest")
-    assert (latest.first_copy == written) is is_latest
-
-
-# Each file is a name, the hours since it was written, and a revision.
-COPIED_BACK = {
-    "from before a rebuild": ([("etcd-20260125-020000.db", 0, 9000), ("etcd-20260228-020000.db", 22, 500)], 500),
-    "of another job": ([("upgrade-20260125.db", 0, 9000), ("2026-02-28T19:00:00Z_etcd", 5, 500)], 500),
-    "from the night before": ([("etcd-20260227-020000.db", 0, 9000), ("etcd-20260228-020000.db", 22, 500)], 500),
-    "beside a newer one west of UTC": (
-        [("2026-02-28T19:00:00Z_etcd", 5, 100), ("etcd-20260228-140000.db", 2, 200), ("etcd-20260210-140000.db", 0, 9)],
-        200,
-    ),
-    "no copy: another time zone": ([("etcd-20260228-190000.db", 5, 100), ("etcd-20260228-140000.db", 2, 200)], 200),
-    "all of a job with a fixed date": (
-        [("k8s-20240115-Fri.db", 0.2, 200), ("k8s-20240115-Thu.db", 0.1, 100), ("k8s-20240115-Wed.db", 0, 50)],
-        200,
-    ),
-    "all of one day": ([("etcd-20260220-0010.db", 0, 100), ("etcd-20260220-later.db", 0.1, 200)], 200),
-    "no copy: a wrong clock": ([("etcd-20260228-140000.db", 1, 200), ("etcd-20990101-000000.db", -640_000, 100)], 200),
-}
-
-
-@pytest.mark.parametrize("case", COPIED_BACK)
-def test_a_later_date_in_the_same_name_shows_that_a_recent_file_is_an_old_copy(survey, tmp_path, case):
-    files, expected = COPIED_BACK[case]
-    for name, hours, revision in files:
-        (tmp_path / "node" / name).write_bytes(snapshot_at(revision))
-        os.utime(tmp_path / "node" / name, (NOW.timestamp() - hours * 3600,) * 2)
-    assert fetch_revision(survey, tmp_path) == expected
-    assert list_snapshots(survey.fleet, LocalTransport(), newest=1).newest_intact.first_copy.revision == expected
 
 
 @pytest.fixture
@@ -88,24 +41,53 @@ def fetch_revision(survey, directory, wanted="latest"):
 
 
 @pytest.mark.parametrize("later", [THEIRS, snapshot_at(30)[:-1] + b"!"], ids=["another cluster's", "damaged"])
-@pytest.mark.parametrize(("node_time", "expected"), [(50, 10), (150, 20)])
+@pytest.mark.parametrize(("on_node", "expected"), [(5, 10), (15, 15)])
 def test_latest_skips_later_objects_that_are_not_ours_and_intact(
-    survey, tmp_path, monkeypatch, later, node_time, expected
+    survey, tmp_path, monkeypatch, later, on_node, expected
 ):
     bucket = MemoryBucket(monkeypatch)
     bucket.add("ours", snapshot_at(10), at=100)
     for number in range(5):
         bucket.add(f"later-{number}", later, at=200 + number)
-    (tmp_path / "node/mine").write_bytes(snapshot_at(20))
-    os.utime(tmp_path / "node/mine", (node_time, node_time))
+    (tmp_path / "node/mine").write_bytes(snapshot_at(on_node))
+    os.utime(tmp_path / "node/mine", (on_node * 10,) * 2)
     assert fetch_revision(survey, tmp_path) == expected
 
 
-def test_in_a_bucket_a_later_upload_does_not_overrule_the_names(survey, tmp_path, monkeypatch):
+@pytest.mark.parametrize(("has_leases", "downloads"), [(True, 6), (False, 9)])
+def test_in_a_large_bucket_the_leases_end_the_search_and_without_them_it_asks(
+    survey, tmp_path, monkeypatch, has_leases, downloads
+):
     bucket = MemoryBucket(monkeypatch)
-    bucket.add("etcd-20260103-080000.db", snapshot_at(500), at=NOW.timestamp() - 1)
-    bucket.add("etcd-20260103-020000.db", snapshot_at(9000), at=NOW.timestamp())
-    assert fetch_revision(survey, tmp_path) == 500
+    for at in range(10, 30):
+        bucket.add(f"etcd-{at}.db", leased_at(at, at * 100 - 5) if has_leases else snapshot_at(at), at=at * 100)
+    if has_leases:
+        assert fetch_revision(survey, tmp_path) == 29
+    else:
+        with pytest.raises(Refused, match=r"etcd-29.db .* s3://backups/etcd-20.db, which was not read"):
+            fetch_revision(survey, tmp_path)
+    assert len(set(bucket.downloads)) == downloads
+
+
+def test_an_upload_of_a_file_on_the_nodes_is_not_downloaded(survey, tmp_path, monkeypatch):
+    bucket, name = MemoryBucket(monkeypatch), "2026-02-28T19:00:00Z_etcd"
+    bucket.add(name, snapshot_at(10), at=NOW.timestamp())
+    (tmp_path / "node" / name).write_bytes(snapshot_at(10))
+    assert (fetch_revision(survey, tmp_path), bucket.downloads) == (10, [])
+
+
+def test_an_object_that_cannot_be_downloaded_is_no_rival_of_a_later_snapshot(survey, tmp_path, monkeypatch):
+    bucket = MemoryBucket(monkeypatch)
+    bucket.add("archived", leased_at(10, 90), at=100)
+    bucket.add("newer", leased_at(20, 190), at=200)
+    bucket.denied.add("archived")
+    assert fetch_revision(survey, tmp_path) == 20
+
+
+def test_a_snapshot_called_latest_is_restored_by_that_name(survey, tmp_path):
+    (tmp_path / "node/latest.gz").write_bytes(gzip.compress(snapshot_at(5)))
+    (tmp_path / "node/newer").write_bytes(snapshot_at(9))
+    assert fetch_revision(survey, tmp_path) == 5
 
 
 def test_another_clusters_object_is_fetched_only_by_name(survey, tmp_path, monkeypatch):
@@ -140,7 +122,7 @@ def test_a_file_from_the_future_does_not_hide_the_newest_one(survey, tmp_path):
     for name, at in (("wrong", 4_000_000_000), ("right", 1000)):
         (tmp_path / "node" / name).write_bytes(snapshot_at(at))
         os.utime(tmp_path / "node" / name, (at, at))
-    assert list_snapshots(survey.fleet, LocalTransport(), newest=1).newest_intact.names == ("right",)
+    assert list_snapshots(survey.fleet, LocalTransport(), newest=1).youngest_intact.names == ("right",)
 
 
 class Stalling(LocalTransport):
@@ -169,11 +151,13 @@ def test_a_dead_mount_is_waited_for_once_and_briefly_if_a_wal_is_readable(survey
     assert transport.waited[1] > transport.waited[0]
 
 
-def test_latest_does_not_pass_over_a_file_that_was_listed_but_cannot_be_opened(survey, tmp_path):
-    for at, name in enumerate(["older", "newer"], 10):
-        (tmp_path / "node" / name).write_bytes(snapshot_at(at))
-        os.utime(tmp_path / "node" / name, (at, at))
-    transport = Stalling(lambda _, command: "only=newer" in command.script)
-    finder = SnapshotFinder(survey.fleet, transport, Quiet(), ignore_progress, None, survey)
-    with pytest.raises(Refused, match="newer@etcd1 could not be read"):
+def test_a_restore_does_not_pass_over_a_file_that_was_listed_but_cannot_be_opened(survey, tmp_path):
+    (tmp_path / "node/newer").write_bytes(snapshot_at(10))
+    listings = itertools.count()
+    second_listing = Stalling(lambda *_: next(listings) > 0)
+    finder = SnapshotFinder(survey.fleet, second_listing, Quiet(), ignore_progress, None, survey)
+    with pytest.raises(Refused, match="a host could not be listed"):
         finder.find_and_fetch("latest", tmp_path)
+    transport = Stalling(lambda _, command: "only=newer" in command.script)
+    with pytest.raises(Refused, match="newer@etcd1 could not be read"):
+        replace(finder, transport=transport).find_and_fetch("newer", tmp_path)

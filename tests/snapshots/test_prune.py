@@ -17,14 +17,8 @@ from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.errors import Refused
 from fleetrecover.shell.schedule import PREFIX, LostRevisions, ScheduleStatus
 from fleetrecover.snapshots import prune as flow
-from fleetrecover.snapshots.catalogue import (
-    Catalogue,
-    LatestData,
-    SnapshotCopy,
-    SnapshotState,
-    estimate_restore_loss,
-    make_catalogue,
-)
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData, estimate_restore_loss, make_catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.marks import Marks
 from fleetrecover.snapshots.prune import Pruning, group_by_point_in_time, has_generated_name, select_expired_snapshots
 from fleetrecover.snapshots.schedule import ScheduleRow
@@ -74,7 +68,7 @@ def test_random_fleets_keep_the_newest_of_each_node() -> None:
         made = fleet_of(period, times, offsets)
         found = select_expired_snapshots(made, keep, 0, NOW, period)
         assert len(found.rows) + len(found.kept) == len(made.rows)
-        assert made.newest_intact in found.kept
+        assert made.youngest_intact in found.kept
         for point in group_by_point_in_time(made.rows, period, NOW):
             places = [place for row in point for place in row.places]
             assert len(places) == len(set(places)), "one of each node"
@@ -92,27 +86,27 @@ def test_snapshots_ahead_of_the_live_cluster_are_not_pruned() -> None:
 
 def test_two_snapshots_of_one_node_are_always_two_points_in_time() -> None:
     made = make_catalogue([file("etcd1", scheduled(0)), file("etcd1", scheduled(1)), file("etcd2", scheduled(1))])
-    assert [len(point) for point in group_by_point_in_time(made.rows, HOURS, NOW)] == [2, 1]
+    assert [len(point) for point in group_by_point_in_time(made.rows, HOURS, lambda row: (row.time,))] == [2, 1]
 
 
 def test_one_name_on_several_nodes_is_one_point() -> None:
     name = "2026-01-01T00:00:00Z_etcd.zip"
     other = "2026-01-02T00:00:00Z_etcd.zip"
     made = make_catalogue([file(place, each) for place in ("etcd1", "etcd2") for each in (name, other)])
-    assert [len(point) for point in group_by_point_in_time(made.rows, HOURS, NOW)] == [2, 2]
+    assert [len(point) for point in group_by_point_in_time(made.rows, HOURS, lambda row: (row.time,))] == [2, 2]
     assert {row.names[0] for row in select_expired_snapshots(made, 1, 0, NOW).rows} == {name}
 
 
 def test_differently_named_foreign_snapshots_are_not_grouped_by_time() -> None:
     made = make_catalogue([file("etcd1", "a_2026-01-01T00:00:00Z"), file("etcd2", "b_2026-01-01T00:00:01Z")])
-    assert len(group_by_point_in_time(made.rows, HOURS, NOW)) == 2
+    assert len(group_by_point_in_time(made.rows, HOURS, lambda row: (row.time,))) == 2
 
 
 @pytest.mark.parametrize("keep", [0, -1, 1])
 def test_the_newest_snapshot_is_never_pruned(keep: int) -> None:
     made = fleet_of(HOURS, 3, {"etcd1": 0.0})
     found = select_expired_snapshots(made, keep, 0, NOW, HOURS)
-    assert made.newest_intact in found.kept
+    assert made.youngest_intact in found.kept
     assert len(found.kept) == 1
 
 
@@ -143,19 +137,20 @@ def test_automatic_snapshot_names_are_recognised(name: str, program: bool) -> No
 
 
 def test_manually_named_snapshots_are_pruned_only_on_request() -> None:
-    files = [file("etcd1", "before-upgrade_2020-01-01T00:00:00Z"), *(file("etcd1", scheduled(n)) for n in range(3))]
+    named = [file("etcd1", f"before-upgrade_202{year}-01-01T00:00:00Z") for year in (0, 1)]
+    files = [*named, *(file("etcd1", scheduled(n)) for n in range(3))]
     found = select_expired_snapshots(make_catalogue(files), 1, 0, NOW, HOURS)
     assert [row.names[0] for row in found.by_hand] == ["before-upgrade_2020-01-01T00:00:00Z"]
     assert len(found.rows) == 2
-    assert len(found.kept) == 1
+    assert len(found.kept) == 2
     assert len(found.delete_manually_named_too().rows) == 3
     assert not found.delete_manually_named_too().by_hand
-    assert len(found.retain_manually_named().kept) == 2
+    assert len(found.retain_manually_named().kept) == 3
     assert not found.retain_manually_named().by_hand
-    both = make_catalogue([*files, file("etcd2", "copy of it", identity=files[1].identity)])
-    assert len(select_expired_snapshots(both, 1, 0, NOW, HOURS).by_hand) == 2, (
-        "a scheduled one of which somebody has a copy, too"
-    )
+    copied = [file("etcd1", scheduled(n), f"content {n}") for n in range(2)]
+    copies = [file("etcd2", f"mine-{n}", f"content {n}") for n in range(2)]
+    [row] = select_expired_snapshots(make_catalogue([*copied, *copies]), 1, 0, NOW, HOURS).by_hand
+    assert row.names == (scheduled(0), "mine-0"), "a scheduled one of which somebody has a copy, too"
 
 
 # --- what it rests on ---
@@ -195,7 +190,12 @@ def test_prune_is_refused_without_quorum_or_a_complete_listing(monkeypatch: pyte
 @pytest.fixture
 def prune(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Iterator[Any]:
     """Runs the command on two superfluous ones, one of them named by hand; gives what was removed, and what was said."""
-    files = [file("etcd1", "mine_2020-01-01T00:00:00Z"), file("etcd1", scheduled(0)), file("etcd1", scheduled(9))]
+    files = [
+        file("etcd1", "mine_2020-01-01T00:00:00Z"),
+        file("etcd1", "mine_2021-01-01T00:00:00Z"),
+        file("etcd1", scheduled(0)),
+        file("etcd1", scheduled(9)),
+    ]
     plan = select_expired_snapshots(make_catalogue(files), 1, 0, NOW, 5)
     removed: list[Pruning] = []
 
@@ -235,7 +235,7 @@ def test_manually_named_snapshots_get_a_separate_prompt(prune: Any) -> None:
     assert names == [OURS], "the other answer was no"
     assert err.count(OURS) == 1
     assert OURS not in out
-    assert "removed: 1 snapshot, 1 file; 2 snapshots kept" in out
+    assert "removed: 1 snapshot, 1 file; 3 snapshots kept" in out
 
 
 def test_yes_spares_manually_named_snapshots_without_the_by_hand_option(prune: Any) -> None:
@@ -246,7 +246,7 @@ def test_yes_spares_manually_named_snapshots_without_the_by_hand_option(prune: A
     names, out, err = prune(yes="prod", terminal=False, by_hand=True)
     assert names == [OURS, MINE]
     assert err.count(MINE) == 1
-    assert "removed: 2 snapshots, 2 files; 1 snapshot kept" in out
+    assert "removed: 2 snapshots, 2 files; 2 snapshots kept" in out
 
 
 def test_a_revision_bump_does_not_hide_that_a_marked_snapshot_is_ahead() -> None:

@@ -5,7 +5,8 @@ import threading
 import pytest
 
 from fleetrecover.checks.base import HistoryReach
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.catalogue import Catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.snapshots.reach import probe_history_reach
 from tests.fakes import surveys
 from tests.fakes.nodes import make_log

@@ -6,7 +6,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from fleetrecover.snapshots import prune
-from fleetrecover.snapshots.catalogue import make_catalogue, snapshot_finding
+from fleetrecover.snapshots.catalogue import make_catalogue
+from fleetrecover.snapshots.findings import snapshot_finding
 from fleetrecover.snapshots.prune import select_expired_snapshots
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport

@@ -11,7 +11,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.errors import FormatError, Refused
-from fleetrecover.snapshots.catalogue import SnapshotState, make_catalogue, select_snapshot, snapshot_finding
+from fleetrecover.snapshots.catalogue import make_catalogue, select_snapshot
+from fleetrecover.snapshots.copies import SnapshotState
+from fleetrecover.snapshots.findings import snapshot_finding
 from fleetrecover.snapshots.listing import list_snapshots_at_path
 from fleetrecover.snapshots.store import list_local_snapshots, unpack_local_snapshot
 from fleetrecover.snapshots.transfer import Obtained, sha256_of

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.language.message import Message
 from fleetrecover.snapshots import store
-from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.copies import SnapshotState
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.snapshots.verified import FILE_NAME, VerifiedSnapshots
 from tests.fakes.local import LocalTransport
@@ -135,3 +135,4 @@ def test_the_stored_format_is_still_read(desk):
     with VerifiedSnapshots.of_cluster(desk.fleet.cluster) as verified:
         content = verified.get_or_read(file["place"], file["path"], file["version"], lambda: pytest.fail("it was read"))
     assert (content.state, content.revision) == (SnapshotState.WHOLE, 5)
+    assert (content.recent.renewed, content.recent.last.revision) == (1_800_000_000.5, 5)

@@ -9,8 +9,9 @@ import pytest
 from fleetrecover.errors import InputError
 from fleetrecover.report.snapshots import print_save_result, save_result_document
 from fleetrecover.report.terminal import SafeConsole
-from fleetrecover.snapshots.catalogue import make_catalogue, parse_time_in_name, select_snapshot
+from fleetrecover.snapshots.catalogue import make_catalogue, select_snapshot
 from fleetrecover.snapshots.listing import resolve_local_file, snapshot_name_from_path
+from fleetrecover.snapshots.names import parse_exact_time
 from fleetrecover.snapshots.save import SavedSnapshot
 from tests.snapshots.test_prune import file
 
@@ -76,11 +77,11 @@ def test_only_an_existing_regular_file_counts_as_a_local_snapshot(tmp_path: Path
     [
         ("etcd-snapshot-node1-1612346789", "2021-02-03T10:06:29+00:00"),  # K3s
         ("on-demand-node1-1612346789.zip", "2021-02-03T10:06:29+00:00"),
-        ("20190405T101112Z.db", "2019-04-05T10:11:12+00:00"),
-        ("etcd-2019-04-05_10:11:12", "2019-04-05T10:11:12+00:00"),  # Kubespray
-        ("etcd-snapshot-2019-04-05-10-11-12.db", "2019-04-05T10:11:12+00:00"),
+        ("20190405T101112Z.db", None),
+        ("etcd-2019-04-05_10:11:12", None),  # Kubespray
+        ("etcd-snapshot-2019-04-05-10-11-12.db", None),
         ("2019-04-05T10:11:12.123456789Z_etcd", "2019-04-05T10:11:12+00:00"),
-        ("2019-04-05T10:11:12.5+02:00", "2019-04-05T08:11:12+00:00"),
+        ("2019-04-05T10:11:12.5+02:00", None),
         ("c-98sfm-rl-t8gp9_2019-10-23T18:30:52Z.zip", "2019-10-23T18:30:52+00:00"),
         ("16.12.2019_backup", None),
         ("20191399T999999Z", None),
@@ -89,7 +90,7 @@ def test_only_an_existing_regular_file_counts_as_a_local_snapshot(tmp_path: Path
     ],
 )
 def test_times_in_other_tools_snapshot_names_are_parsed(name: str, moment: str | None) -> None:
-    time = parse_time_in_name(name)
+    time = parse_exact_time(name)
     assert (time.isoformat() if time else None) == moment
 
 

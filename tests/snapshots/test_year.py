@@ -1,6 +1,6 @@
 """A year of backups: the real script and commands, through drawn events, judged by a record of what each snapshot holds.
 
-1. `latest` is this cluster's newest intact snapshot, and nothing deletes it.
+1. `latest` is this cluster's newest intact snapshot, and nothing deletes it. It asks only if lost data has a higher revision.
 2. Only a limit that the operator chose for that series, or a first schedule's default, deletes a snapshot.
 3. A snapshot with data that a restore or a wipe removed stays until the operator lets it go.
 4. If backups have stopped on a member or in the bucket, `check` says so.
@@ -72,7 +72,7 @@ class Year:
         self.given_up = set()  # those whose data a restore has removed
         self.makers = Makers(cluster, bucket, self.account)
         self.makers.cron_form = cron_form
-        cluster.s3 = SETTINGS
+        cluster.s3, cluster.has_leases = SETTINGS, True
         assert self.type(f"schedule --every 14d {limits}")[0] == 0
 
     # --- the record, and the rules ---
@@ -83,7 +83,6 @@ class Year:
     def list_present(self):
         cluster = self.cluster
         present = {(host, name) for host in cluster.hosts for name in cluster.files(host) | cluster.kept_files(host)}
-        present = {(host, re.sub(r"^(kept|linked)-\w+-", "", name)) for host, name in present}
         present |= {(BUCKET, key) for key in self.bucket.objects if not key.startswith("theirs")}
         return {(place, name) for place, name in present if name not in self.makers.beside}
 
@@ -124,7 +123,13 @@ class Year:
 
     def require_right_latest(self):
         newest = [each for each in self.taken if not each.is_misdated][-1]
-        assert self.cluster.latest_revision() == newest.revision, f"rule 1: latest is not {newest.name}"
+
+        def choose_the_later(latest):
+            assert latest.row.revision > newest.revision, "rule 1: a needless question"
+            return latest.rivals[0]
+
+        revision = self.cluster.latest_revision(choose=choose_the_later)
+        assert revision == newest.revision, f"rule 1: latest is not {newest.name}"
 
     def require_right_advice(self):
         assert self.taken[-1].name in self.cluster.advice().message, f"rule 1: {self.taken[-1].name} is not advised"
@@ -158,7 +163,7 @@ class Year:
         cluster = self.cluster
         cluster.write()
         name = stamp(cluster.now + self.zone * HOUR, "nightly-%Y%m%d-%H%M%S")
-        data = rke_zip(name, snapshot_at(cluster.revision))
+        data = rke_zip(name, cluster.snapshot())
         cluster.store("etcd1", f"{name}.zip", data)
         if BUCKET not in self.stopped:
             values = {"cluster": "prod", "cluster-id": f"{cluster.cluster_id:x}", "revision": str(cluster.revision)}
@@ -286,7 +291,6 @@ class Year:
         self.require_right_advice()
 
     def prune_copied_back(self, choice):
-        self.save_from_workstation()  # a single name with a time would count with the schedule's
         for _ in range(5):
             self.makers.cron_job()
         self.makers.copy_back()

@@ -20,7 +20,8 @@ from fleetrecover.shell.containers import inspect_etcd_containers
 from fleetrecover.shell.data_users import GUARD_FAILS, find_data_users, parse_data_users, refuse_containers_on_data
 from fleetrecover.shell.syntax import load_node_script
 from fleetrecover.snapshots.advice import add_snapshot_finding
-from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState, make_catalogue
+from fleetrecover.snapshots.catalogue import make_catalogue
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.node import collect_data_users
 from fleetrecover.survey.reader import NodeReader

@@ -33,6 +33,7 @@ import fleetrecover.flows.undo.flow
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
 import fleetrecover.snapshots.fuller
+import fleetrecover.snapshots.marks
 import fleetrecover.survey.verify
 from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.interrupted import resolve_open_undos
@@ -310,6 +311,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "take_survey": survey_of,
         "collect_member_hashes": hashes_of,
         "generate_run_id": Clock.new_run,
+        "describe_coming_moves": lambda *_: (),
         "utc_now_iso": Clock.now,
     },
     fleetrecover.flows.restore.observe.RestorePlanner: restore_effects.PLANNER,
@@ -325,6 +327,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "compute_undo_losses": lambda *_: None,
         "read_backup_leased_keys": lambda *_: None,
         "release_marks_of_undone_restore": nothing,
+        "move_kept_snapshots_back": nothing,
         "read_restore_progress": lambda paths: paths,
         "NodeReader": restore_effects.ProgressReader,
         "probe_hosts": in_order,
@@ -350,6 +353,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "probe_which_members_commit": as_surveyed,
         "utc_now_iso": Clock.now,
     },
+    fleetrecover.snapshots.marks: {"describe_coming_moves": lambda *_: ()},
     fleetrecover.snapshots.fuller: {
         "_find_snapshots_ahead": restore_effects.find_snapshots_ahead,
         "probe_hosts": in_order,

@@ -3,12 +3,15 @@
 import re
 import shutil
 import sys
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
 from fleetrecover.cli.context import (
+    confirm_on_terminal,
     open_fleet,
     parse_moment_option,
     print_json,
@@ -21,7 +24,7 @@ from fleetrecover.cli.context import (
 )
 from fleetrecover.cli.group import CommandGroup
 from fleetrecover.cli.params import At, BumpRevision, Dead, PatroniPrimary, Yes, build_recover_options
-from fleetrecover.errors import Degraded, InputError, Refused, StoppedPartWay, Undetermined, UsageError
+from fleetrecover.errors import Degraded, InputError, NotConfirmed, Refused, StoppedPartWay, Undetermined, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 from fleetrecover.next_steps import NO_ADVICE
 lazy from fleetrecover.diagnosis.suggestions import Rerun
@@ -46,6 +49,9 @@ lazy from fleetrecover.report.snapshots import (
 lazy from fleetrecover.report.tables import print_wrapped
 lazy from fleetrecover.snapshots import listing as snapshot_listing, prune as pruning, schedule as scheduling
 lazy from fleetrecover.snapshots.catalogue import describe_cut_listing
+lazy from fleetrecover.snapshots.copies import SnapshotRow
+lazy from fleetrecover.snapshots.findings import advise_either_restore, describe_unknown_order
+lazy from fleetrecover.snapshots.latest import Latest
 lazy from fleetrecover.snapshots.listing import bucket_listing_error
 lazy from fleetrecover.snapshots.prune import Pruning
 lazy from fleetrecover.snapshots.save import SavedSnapshot, save_snapshot, stream_snapshot
@@ -94,7 +100,7 @@ def list_(
     with open_fleet() as (fleet, transport):
         survey = collect.take_survey(fleet, transport) if loss else None
         found = snapshot_listing.list_snapshots(
-            fleet, transport, local, survey=survey, progress=report_transfer_progress
+            fleet, transport, local, survey=survey, progress=report_transfer_progress, seeks_latest=True
         )
     if settings.json:
         print_json(catalogue_document(fleet.cluster, found))
@@ -282,6 +288,7 @@ def restore(
             confirm,
             report_transfer_progress,
             prefetcher=cache.prefetcher,
+            choose_snapshot=partial(ask_which_is_latest, options=replace(wanted, dry_run=dry_run), yes=yes),
         )
         if dry_run:
             survey, plan = preview_restore(env, wanted)
@@ -298,6 +305,26 @@ def restore(
         print_restore_result(settings.out, report, verbose=settings.verbose)
     if report.lacks_members or not report.verification.ok:
         raise typer.Exit(Degraded.code)
+
+
+def ask_which_is_latest(latest: Latest, options: RestoreOptions, yes: str | None) -> SnapshotRow:
+    """Return the snapshot that the operator chooses. Raises Refused if nobody can be asked, since --yes answers no choice."""
+    doubt, either = describe_unknown_order(latest), advise_either_restore(latest, options.build_command)
+    if yes is not None or not sys.stdin.isatty():
+        raise Refused.with_nothing_changed(doubt, hint=either)
+    print_message(_("{sentence}.", sentence=doubt))
+    choices = {str(number): row for number, row in enumerate(latest.choices, 1)}
+    for number, row in choices.items():
+        print_message(format_text("{}: `{}`", number, options.build_command(row.first_copy.argument)))
+    answers = []
+
+    def object_to(answer: str) -> str:
+        answers.append(answer)
+        return "" if answer in choices else _("That is neither 1 nor 2.")
+
+    if not confirm_on_terminal(_("Type 1 or 2 to see the plan for that snapshot: "), object_to):
+        raise NotConfirmed(_("not confirmed; nothing was changed"), hint=either)
+    return choices[answers[-1]]
 
 
 @app.command()

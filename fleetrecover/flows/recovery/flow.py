@@ -57,6 +57,7 @@ from fleetrecover.records.documents import diagnosis_document, plan_document, re
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.snapshots.advice import list_latest_snapshots
+from fleetrecover.snapshots.marks import describe_moves_of_recovery
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.text import join_host_messages
@@ -154,6 +155,9 @@ class _Recover(Flow[Planned, RecoveryReport]):
         diagnosis, plan = seen.plan
         plan = collect_survivor_leased_keys(plan, diagnosis.choice, seen.survey, self.env.transport)
         self.shown_locks = plan.leased
+        if plan.revision is not None and plan.revision.bump:
+            moves = describe_moves_of_recovery(seen.survey, self.env.transport, self.env.cache, diagnosis, self.options)
+            plan = replace(plan, notes=plan.notes + moves)
         self.env.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses, exact=self.saved is not None))
 
     def refuse_changed_plan(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:

@@ -1,6 +1,5 @@
 """The read-only half of a restore: survey the hosts, fetch and check the snapshot, and make the plan."""
 
-import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
@@ -62,13 +61,17 @@ from fleetrecover.shell.kubernetes import EncryptionKeys, read_encryption_key_na
 from fleetrecover.shell.paths import DEFAULT_DATA
 from fleetrecover.shell.restore import RestoreState, RestoreTool, read_restore_progress
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.snapshots.catalogue import SnapshotState, date_by_name, has_time_of_day
-from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.copies import SnapshotRow, SnapshotState
+from fleetrecover.snapshots.finder import SnapshotFinder, refuse_unknown_order
 from fleetrecover.snapshots.from_member import MemberFetcher, parse_member_db_location
-from fleetrecover.snapshots.kubernetes import read_kubernetes_content
+from fleetrecover.snapshots.kept import GivenUp, describe_coming_moves
+from fleetrecover.snapshots.kubernetes import count_encrypted_objects
+from fleetrecover.snapshots.latest import Latest
 from fleetrecover.snapshots.listing import (
     resolve_local_file,
 )
+from fleetrecover.snapshots.marks import list_revisions_lost_by_restore
+from fleetrecover.snapshots.names import parse_exact_time
 from fleetrecover.snapshots.transfer import Obtained, Progress, ignore_progress
 from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
@@ -94,6 +97,7 @@ class RestoreEnvironment(Environment):
     progress: Progress = ignore_progress
     _: KW_ONLY
     prefetcher: Prefetcher = field(default_factory=Prefetcher)  # may hold a survey that has begun
+    choose_snapshot: Callable[[Latest], SnapshotRow] = refuse_unknown_order
 
 
 @dataclass(frozen=True)
@@ -116,6 +120,10 @@ class RestoreOptions:
 
     def build_replacing_command(self) -> Rerun:
         """Return this restore with --replace-living. It has no --yes, so that its plan is read."""
+        return replace(self, replace_living=True, dry_run=False).build_command(self.snapshot)
+
+    def build_command(self, snapshot: str) -> Rerun:
+        """Return the command that restores a snapshot with these options, but without --yes."""
         at = self.at and (self.at.time.isoformat() if self.at.time else self.at.revision)
         values = {
             "--local": self.local,
@@ -124,10 +132,15 @@ class RestoreOptions:
             "--at": at,
             "--bump-revision": self.bump,
         }
-        flags = {"--other-cluster": self.other_cluster, "--accept-missing-keys": self.accept_missing_keys}
+        flags = {
+            "--other-cluster": self.other_cluster,
+            "--accept-missing-keys": self.accept_missing_keys,
+            "--replace-living": self.replace_living,
+            "--dry-run": self.dry_run,
+        }
         words = [word for option, value in values.items() if value for word in (option, str(value))]
         words += [option for option, is_given in flags.items() if is_given]
-        return Rerun(("snapshot", "restore", self.snapshot, *words, "--replace-living"), tuple(sorted(self.dead)))
+        return Rerun(("snapshot", "restore", snapshot, *words), tuple(sorted(self.dead)))
 
 
 @dataclass
@@ -150,6 +163,7 @@ class RestorePlanner:
     _: KW_ONLY
     attached: Attachments | None = None
     snapshot_reads: ReadCache = field(default_factory=ReadCache)  # of the search, for the run's ending
+    moves: tuple[str, ...] | None = None  # the plan's note on the snapshots that will move
     rke_state: RkeSource | None = None  # set if RKE has to restore the snapshot again
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
@@ -236,8 +250,13 @@ class RestorePlanner:
             self.later_writes = describe_writes_after_snapshot(
                 survey, self.env.transport, self.file.path, inputs.chosen.index
             )
+        if self.moves is None:
+            self.moves = describe_coming_moves(survey, self.env.transport, self.snapshot_reads, self.given_up_by(plan))
         rke_notes = (_RKE_RESTORES_AGAIN,) if self.rke_state is not None else ()
-        return replace(plan, notes=(*rke_notes, *(self.later_writes or ()), *plan.notes))
+        return replace(plan, notes=(*rke_notes, *(self.later_writes or ()), *plan.notes, *self.moves))
+
+    def given_up_by(self, plan: RestorePlan) -> GivenUp:
+        return GivenUp(list_revisions_lost_by_restore(plan.chosen), self.file.path if self.file else None)
 
     def _check_that_rke_knows_hosts(self, survey: Survey, inputs: RestoreInputs) -> None:
         """Set `rke_state` if RKE knows none of the hosts. Raises Refused unless a restore was asked for, and can run."""
@@ -354,15 +373,11 @@ class RestorePlanner:
             name, self.file = self.fetch_stored_snapshot(survey, note, self.directory)
         if sent is None and at is not None:
             self.file, self.later_writes = self.rebuild_snapshot_at_moment(survey, self.file, note), ()
-        content, values = self.file.content, read_kubernetes_content(self.file.path)
-        named = (
-            date_by_name(posixpath.basename(self.file.name), self.file.modified)
-            if sent is None and member is None and at is None
-            else None
-        )
-        taken = values.renewed
-        if named and (taken is None or has_time_of_day(posixpath.basename(self.file.name))):
-            taken = named.timestamp()
+        content = self.file.content
+        original = self.file.original if at is None else None
+        named = parse_exact_time(original.original_name) if original is not None else None
+        named_at = named.timestamp() if named is not None else None
+        taken = content.recent.renewed or named_at
         self.chosen = ChosenSnapshot(
             name=name,
             identity=content.identity,
@@ -377,8 +392,9 @@ class RestorePlanner:
             compact_revision=content.compact_revision,
             taken=taken or (self.file.modified if at is None else 0) or None,
             by_file_time=taken is None,
+            named_at=named_at,
             unchecked=content.state is SnapshotState.UNCHECKED,
-            encrypted=values.encrypted,
+            encrypted=count_encrypted_objects(self.file.path),
             file=self.file.name if self.file.original and self.file.name not in name else "",
             packed=self.file.packed,
             holders=self.file.holders,
@@ -391,7 +407,16 @@ class RestorePlanner:
         """Fetch the snapshot from a host, the bucket or this machine. Return its name and its file."""
         env, wanted = self.env, self.options
         cache = self.snapshot_reads = ReadCache(prefetcher=env.prefetcher)
-        finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress, wanted.local, survey, cache=cache)
+        finder = SnapshotFinder(
+            env.fleet,
+            env.transport,
+            env.events,
+            env.progress,
+            wanted.local,
+            survey,
+            cache=cache,
+            choose=env.choose_snapshot,
+        )
         return finder.find_and_fetch(wanted.snapshot, directory, note)
 
     def rebuild_snapshot_at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:

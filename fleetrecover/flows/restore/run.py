@@ -217,7 +217,9 @@ class RestoreRun:
         verified_at = self.env.clock()
         writable = driver.moments.get("writable")
         remaining = self._prepare_remaining_work(survey, latest_survey, plan)
-        kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
+        kept = keep_marked_snapshots(
+            latest_survey, self.env.transport, self.planner.snapshot_reads, plan.run, self.planner.given_up_by(plan)
+        )
         # The run is closed last. Whatever ends the command before that, the same command resumes it and restores nothing.
         can_close = verification.ok and not self.failures
         if can_close:

@@ -72,6 +72,7 @@ from fleetrecover.records.journal import find_original_run, list_continuation_ru
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import probe_hosts
 from fleetrecover.shell.restore import RestoreState, read_restore_progress
+from fleetrecover.snapshots.kept import move_kept_snapshots_back
 from fleetrecover.snapshots.marks import release_marks_of_undone_restore
 from fleetrecover.steps import StageName
 from fleetrecover.survey.cache import HostHints, ReadCache
@@ -254,6 +255,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         if seen.plan.changes_members and seen.plan.kind == RESTORE:
             release_marks_of_undone_restore(seen.survey, env.transport, env.events, seen.run)
         if seen.plan.changes_members:
+            move_kept_snapshots_back(seen.survey, env.transport, env.events, seen.run)
             report = _await_cluster(env, plan, report, handle)
         return replace(
             report,

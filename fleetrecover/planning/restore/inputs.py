@@ -44,6 +44,7 @@ class ChosenSnapshot:
     encrypted: Mapping[str, int] = field(default_factory=dict, hash=False)
     _: KW_ONLY
     file: str = field(default="", compare=False)  # the file that `name` has led to, if it says more
+    named_at: float | None = field(default=None, compare=False)  # the time in that file's name, if it is exact
     # The nodes `holders` can unpack the snapshot from `packed`.
     packed: PackedDatabase | None = field(default=None, compare=False)
     holders: tuple[str, ...] = field(default=(), compare=False)

@@ -1,8 +1,11 @@
 # Reads a snapshot from standard input, once and without storing it. Standard output gets the database, for its hash.
 # Descriptor 3 gets the facts: the pages that `bbolt.read_db_facts` reads, the number of keys, the size and the checksum.
+# It also gets what `read_recent_writes` reads: the last Leases, and checksums of the last write and of those at @positions.
 # With $peeks, it sends only the pages, and stops as soon as it has them. It dies at anything odd, which bbolt.py then judges.
 use strict;
-my ($peeks, $max_size, $max_depth, $max_node, $max_kept, $max_rows) = @ARGV;
+my ($peeks, $max_size, $max_depth, $max_node, $max_kept, $max_rows, $max_recent, $last_leaves, $renewals, @positions) = @ARGV;
+my %is_asked = map { pack("H*", $_) => 1 } @positions;
+my ($recent_size, $recent_floor, %recent, %asked_rows, @leaves) = (0, "");
 my ($buffer, $unhashed, $size, $kept, $rows) = ("", "", 0, 0, 0);
 my (%pages, %key_leaves, %seen, %existing, $answer, $page_size, $root, $high_water, $awaited);
 open my $facts, ">&=3" or die;
@@ -24,13 +27,14 @@ sub fill {
 
 # If the page is a leaf of the bucket `key`, returns its last revision, and its keys after "+", or "-" if deleted.
 sub key_leaf {
-  my ($count, $length, $page, $revision, @keys) = @_;
+  my ($id, $count, $length, $page, $revision, @keys) = @_;
   for (my $at = $peeks && 16 * $count || 16; $at <= 16 * $count; $at += 16) {
     my ($flags, $start, $key_size, $value_size) = unpack "V4", substr $$page, $at, 16;
     my $middle = $at + $start + $key_size;
     return if $flags or $key_size < 17 or $key_size > 18 or $middle + $value_size > $length;
     $revision = substr $$page, $at + $start, $key_size;
     return unless substr($revision, 8, 1) eq "_";
+    push @{ $asked_rows{$id} }, [$revision, substr $$page, $middle, $value_size] if @positions and $is_asked{ substr $revision, 0, 17 };
     next if $key_size == 17 and not $value_size;    # `etcdutl --bump-revision` adds this row, which has no key
     return unless substr($$page, $middle, 5) =~ /^\x0a([\x80-\xff]*[\0-\x7f])/;
     my ($head, $name_size) = (1 + length $1, 0);
@@ -38,7 +42,49 @@ sub key_leaf {
     return if $head + $name_size > $value_size;
     push @keys, ($key_size == 17 ? "+" : "-") . substr $$page, $middle + $head, $name_size if ++$rows <= $max_rows;
   }
+  keep_if_recent($id, $revision, $length, $page) if $count and not $peeks and $revision gt $recent_floor;
   $count and pack "(w/a)*", $revision, @keys;
+}
+
+# Keeps the leaves with the highest revisions whole. Once they take too much memory, the earlier half goes.
+sub keep_if_recent {
+  my ($id, $revision, $length, $page) = @_;
+  $recent{$id} = [$revision, substr $$page, 0, $length];
+  return if ($recent_size += $length) <= $max_recent;
+  my @ids = sort { $recent{$a}[0] cmp $recent{$b}[0] } keys %recent;
+  for (@ids[0 .. @ids / 2 - 1]) {
+    ($recent_floor, my $dropped) = @{ delete $recent{$_} };
+    $recent_size -= length $dropped;
+  }
+}
+
+# Digest::SHA is not part of every perl, so this is zlib's CRC-32.
+my @crc_table = map { my $crc = $_; $crc = $crc >> 1 ^ ($crc & 1 && 0xEDB88320) for 1 .. 8; $crc } 0 .. 255;
+
+sub send_checksum {
+  my ($label, $revision, $value) = @_;
+  my ($row, $crc) = ($revision . $value, 0xFFFFFFFF);
+  $crc = $crc_table[($crc ^ vec $row, $_, 8) & 255] ^ $crc >> 8 for 0 .. length($row) - 1;
+  $answer .= "$label " . unpack("H34", $revision) . " " . ($crc ^ 0xFFFFFFFF) . "\n";
+}
+
+# Leases are the only values that leave the host.
+sub send_recent_writes {
+  my $has_last;
+  send_checksum("asked", @$_) for map { @{ $asked_rows{$_} // [] } } @leaves;
+  for my $id (reverse @leaves) {
+    last unless $last_leaves-- and $renewals and $recent{$id};
+    my $page = $recent{$id}[1];
+    for my $at (map { 16 * $_ } reverse 1 .. unpack "x10 v", $page) {
+      my ($start, $key_size, $value_size) = unpack "x4 V3", substr $page, $at, 16;
+      my ($revision, $value) = unpack "a$key_size a*", substr $page, $at + $start, $key_size + $value_size;
+      send_checksum("last", $revision, $value) unless $has_last++;
+      next unless $renewals and $key_size == 17 and $value =~ m{^\x0a[\x80-\xff]*[\0-\x7f]/registry/leases/};
+      $answer .= "lease " . unpack("H*", $revision) . " " . unpack("H*", $value) . "\n";
+      $renewals--;
+    }
+  }
+  die if @leaves and not $has_last;
 }
 
 sub send_page { $answer .= "page " . $_[0] * $page_size . " " . unpack("H*", $_[1]) . "\n" }
@@ -66,6 +112,7 @@ sub visit_key_leaf {
   my ($id, $is_sent) = @_;
   my ($revision, @keys) = unpack "(w/a)*", $key_leaves{$id} // die;
   count_keys(@keys) if $rows <= $max_rows;
+  push @leaves, $id;
   send_page($id, pack "Q< v v V V4 a*", $id, 2, 1, 0, 0, 16, length $revision, 0, $revision) if $is_sent;
 }
 
@@ -81,7 +128,8 @@ sub visit_buckets {
     } elsif ($id) {
       walk($id, \&visit_key_leaf, 1, 1, 1);
     } elsif (my $count = unpack "x10 v", $inline) {
-      my (undef, @keys) = unpack "(w/a)*", key_leaf($count, length $inline, \$inline) // die;
+      my (undef, @keys) = unpack "(w/a)*", key_leaf(0, $count, length $inline, \$inline) // die;
+      push @leaves, 0;
       count_keys(@keys);
     }
   }
@@ -108,7 +156,7 @@ for (my $id = 2; length $buffer >= $page_size or fill($page_size); $id++) {
   my ($own, $flags, $count, $more) = unpack "Q< v v V", $buffer;
   my $length = (1 + $more) * $page_size;
   if ($own == $id and ($flags == 1 or $flags == 2) and $length <= $max_node and 16 * $count < $length and fill($length)) {
-    if (my $leaf = $flags == 2 && key_leaf($count, $length, \$buffer)) {
+    if (my $leaf = $flags == 2 && key_leaf($id, $count, $length, \$buffer)) {
       $kept += length($key_leaves{$id} = $leaf);
     } else {
       $kept += length($pages{$id} = substr $buffer, 0, $flags == 1 ? 16 + 16 * $count : $length);
@@ -120,6 +168,7 @@ for (my $id = 2; length $buffer >= $page_size or fill($page_size); $id++) {
 }
 
 walk_all();
+send_recent_writes() unless $peeks;
 my $checksum = $size % 512 == 32 ? substr $unhashed, -32, 32, "" : "";
 print $unhashed or die;
 $answer .= "keys " . keys(%existing) . "\n" if $rows <= $max_rows;

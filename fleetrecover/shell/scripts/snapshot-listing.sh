@@ -1,5 +1,5 @@
 # Lists the snapshot directory $p: the file $only if that is set, or else at most $FR_MOST files.
-# The files in the directory $kept count too, if that is set.
+# The files in the directory $kept and in the folder $hidden count too, if $kept is set.
 # Without $heads it opens no file, and starts the same few processes however many there are.
 r=$(readlink -f "$p" 2>/dev/null) || r=$p
 [ -n "$r" ] || r=$p
@@ -29,7 +29,7 @@ describe() {
   name=$(printf '%s' "${1##*/}" | od -An -v -tx1 | tr -d ' \n')
   head=$(head -c 128 "$1" 2>/dev/null | od -An -v -tx1 | tr -d ' \n')
   ok=1; [ -r "$1" ] || ok=0
-  case $1 in ./*) key='file' ;; *) key='kept-file' ;; esac
+  case $1 in "./$hidden"/*) key='hidden-file' ;; ./*) key='file' ;; *) key='kept-file' ;; esac
   stat -L -c "$key=$name %s %Y $ok $head" "$1" || true
 }
 if [ "$#" -gt "$FR_MOST" ]; then
@@ -44,6 +44,9 @@ fi
 if [ -n "$kept" ]; then
   printf 'kept=%s\n' "$kept"
   if [ -n "$only" ]; then set -- "$@" "$kept/$only"; else set -- "$@" "$kept"/*; fi
+  if [ -d "$r/$hidden" ]; then
+    if [ -n "$only" ]; then set -- "$@" "./$hidden/$only"; else set -- "$@" "./$hidden"/*; fi
+  fi
 fi
 if [ -n "$heads" ]; then
   for f; do describe "$f"; done

@@ -15,7 +15,7 @@ from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.flows.restore.hand_over import refuse_hosts_unknown_to_rke
 from fleetrecover.flows.restore.observe import RestoreOptions, RestorePlanner
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
-from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.transfer import Content, Obtained
 from tests.fakes.surveys import container, node, survey
 from tests.snapshots.files import snapshot
