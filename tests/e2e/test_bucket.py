@@ -61,15 +61,15 @@ def test_every_key_comes_back_on_hosts_with_other_addresses(fleet, labs, server,
 def test_list_check_and_prune_see_the_bucket_and_report_a_wrong_key(fleet, server, tmp_path, monkeypatch):
     lab, _ = fleet(3, VERSION)
     tool = with_bucket(lab, server, tmp_path)
-    for name in ("first", "second"):
+    for name in ("night-1", "night-2"):
         lab.client().put(f"/{name}", "x")
         saved(tool, name)
-    (server.folder / "theirs.zip").write_bytes((server.folder / "first.zip").read_bytes())
+    (server.folder / "theirs.zip").write_bytes((server.folder / "night-1.zip").read_bytes())
     listed = tool.run("snapshot", "list", "--json").document
     check("snapshot-list", listed)
     assert [row["nodes"] for row in listed["snapshots"]] == [["etcd1", "etcd2", "etcd3", "s3://backups"]] * 2
     assert tool.run("snapshot", "prune", "--keep", "1", "--by-hand", "--yes", lab.name).code == 0
-    assert sorted(path.name for path in server.folder.iterdir()) == ["second.zip", "theirs.zip"]
+    assert sorted(path.name for path in server.folder.iterdir()) == ["night-2.zip", "theirs.zip"]
     for host in lab.hosts:
         lab.shell(host.name, "rm /opt/rke/etcd-snapshots/*")
     checks = {each["name"]: each for each in tool.run("check", "--json").document["checks"]}

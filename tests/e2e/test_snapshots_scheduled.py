@@ -21,11 +21,13 @@ def test_schedule_unschedule_and_prune_on_one_member(fleet: Fleet) -> None:
     assert any(directory.glob("fleetrecover-r_*"))
     assert tool.run("snapshot", "unschedule").code == 0
     assert not lab.host("etcd1").path("/opt/rke/fleetrecover/snapshot.sh").exists()
-    lab.client().put("/later", "1")
-    saved(tool, "latest")
+    for name in ("night-1", "night-2"):
+        lab.client().put(f"/{name}", "1")
+        saved(tool, name)
+    last_scheduled = max(directory.glob("fleetrecover-r_*")).name
     pruned = tool.run("snapshot", "prune", "--keep", "1", "--by-hand", "--yes", lab.name)
     assert pruned.code == 0, pruned.err
-    assert [path.name for path in directory.glob("[!.]*")] == ["latest.zip"]
+    assert sorted(path.name for path in directory.glob("[!.]*")) == [last_scheduled, "night-2.zip"]
 
 
 @pytest.mark.slow
