@@ -5,7 +5,7 @@
 use strict;
 my ($peeks, $max_size, $max_depth, $max_node, $max_kept, $max_rows, $max_recent, $last_leaves, $renewals, @positions) = @ARGV;
 my %is_asked = map { pack("H*", $_) => 1 } @positions;
-my ($recent_size, $recent_floor, %recent, %asked_rows, @leaves) = (0, "");
+my ($recent_size, $recent_floor, %recent, @recent_order, %asked_rows, @leaves) = (0, "");
 my ($buffer, $unhashed, $size, $kept, $rows) = ("", "", 0, 0, 0);
 my (%pages, %key_leaves, %seen, %existing, $answer, $page_size, $root, $high_water, $awaited);
 open my $facts, ">&=3" or die;
@@ -49,12 +49,13 @@ sub key_leaf {
 # Keeps the leaves with the highest revisions whole. Once they take too much memory, the earlier half goes.
 sub keep_if_recent {
   my ($id, $revision, $length, $page) = @_;
-  $recent{$id} = [$revision, substr $$page, 0, $length];
+  $recent{$id} = substr $$page, 0, $length;
+  push @recent_order, pack "a17 Q<", $revision, $id;
   return if ($recent_size += $length) <= $max_recent;
-  my @ids = sort { $recent{$a}[0] cmp $recent{$b}[0] } keys %recent;
-  for (@ids[0 .. @ids / 2 - 1]) {
-    ($recent_floor, my $dropped) = @{ delete $recent{$_} };
-    $recent_size -= length $dropped;
+  @recent_order = sort @recent_order;
+  for (splice @recent_order, 0, @recent_order / 2) {
+    ($recent_floor, my $dropped) = unpack "a17 Q<";
+    $recent_size -= length delete $recent{$dropped};
   }
 }
 
@@ -74,7 +75,7 @@ sub send_recent_writes {
   send_checksum("asked", @$_) for map { @{ $asked_rows{$_} // [] } } @leaves;
   for my $id (reverse @leaves) {
     last unless $last_leaves-- and $renewals and $recent{$id};
-    my $page = $recent{$id}[1];
+    my $page = $recent{$id};
     for my $at (map { 16 * $_ } reverse 1 .. unpack "x10 v", $page) {
       my ($start, $key_size, $value_size) = unpack "x4 V3", substr $page, $at, 16;
       my ($revision, $value) = unpack "a$key_size a*", substr $page, $at + $start, $key_size + $value_size;
