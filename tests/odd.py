@@ -44,6 +44,7 @@ from fleetrecover.shell import (
     snapshots,
     supervisors,
     symptoms,
+    trial,
 )
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.paths import RunPaths
@@ -198,6 +199,7 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         history,
         peer_port,
         kept,
+        trial,
         data_users,
         symptoms,
     ):

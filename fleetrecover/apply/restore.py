@@ -36,7 +36,9 @@ def send_snapshot(
     return _("{size:,.1f} MB, SHA-256 verified", size=step.size / 1e6)
 
 
-def trial_boot_snapshot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
+def trial_boot_snapshot(
+    driver: Driver, step: s.TrialBoot, *, auth: bool = False, while_running: Callable[[], None] = lambda: None
+) -> str:
     """Restore into a scratch directory, boot it without a network, and record its revision and hash in trial.json."""
     remove_run_instance(driver, step, step.container)
     # Data that was staged here while another host had the trial is made again afterwards, so that the trial has its room.
@@ -49,6 +51,7 @@ def trial_boot_snapshot(driver: Driver, step: s.TrialBoot, *, auth: bool = False
 
     boot()
     proof = await_trial_revision_and_hash(driver, step)
+    while_running()
     if step.bump:
         bump_and_reboot_copy(driver, step, step.container, "trial", step.bump, boot)
         proof = replace(proof, bump=step.bump)

@@ -16,6 +16,7 @@ from fleetrecover.checks import (
     versions,
 )
 from fleetrecover.checks.base import Check, Observed, build_check_from_codes
+from fleetrecover.checks.trial import SnapshotTrial, build_trial_check
 from fleetrecover.checks.without import Without
 from fleetrecover.diagnosis.finding import Finding, Severity, sort_by_severity
 from fleetrecover.diagnosis.result import Verdict
@@ -92,11 +93,12 @@ class Checked:
 
 @dataclass(frozen=True)
 class CheckReport:
-    """The results of all checks. `without` is the answer to `--without`, or None without that option."""
+    """The results of all checks. `without` and `trial` are None unless their options were given."""
 
     observed: Observed
     checked: tuple[Checked, ...]
     without: Without | None = None
+    trial: SnapshotTrial | None = None
 
     @property
     def verdict(self) -> Verdict:
@@ -128,7 +130,9 @@ class CheckReport:
         return SOMETHING_WRONG if refused or not all(each.ok for each in self.checked) else 0
 
 
-def run_all_checks(observed: Observed, without: Without | None = None) -> CheckReport:
+def run_all_checks(
+    observed: Observed, without: Without | None = None, trial: SnapshotTrial | None = None
+) -> CheckReport:
     nodes, checked = observed.survey.nodes, []
     for check in (*ALL, *([kubernetes.CHECK] if kubernetes.has_api_server(observed.conclusion) else [])):
         unseen = tuple(node.name for node in nodes if _is_uncheckable(node, check))
@@ -137,7 +141,10 @@ def run_all_checks(observed: Observed, without: Without | None = None) -> CheckR
             unseen = tuple(node.name for node in nodes if node.name not in observed.flush_times)
         is_slow = check is disks.CHECK and disks.has_slow_flushes(observed)
         checked.append(Checked(check, sort_by_severity(check.find(observed)), unseen, blind, is_slow))
-    return CheckReport(observed, tuple(checked), without)
+    if trial is not None:
+        check = build_trial_check(trial)
+        checked.append(Checked(check, tuple(check.find(observed))))
+    return CheckReport(observed, tuple(checked), without, trial)
 
 
 _PROBES = {"programs": "programs", "certificates": "certificates", "clock": "machine", "ports": "peer-ports"}

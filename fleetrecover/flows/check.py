@@ -1,4 +1,4 @@
-"""`check`: survey one or many clusters and report what would block a recovery. Read-only."""
+"""`check`: survey one or many clusters and report what would block a recovery. Only a trial writes to a node."""
 
 import queue
 import threading
@@ -12,6 +12,7 @@ from fleetrecover.checks.base import HistoryReach, Observed, SnapshotSeen
 from fleetrecover.checks.image import list_etcd_images
 from fleetrecover.checks.snapshots import OLDEST
 from fleetrecover.checks.table import CheckReport, run_all_checks
+from fleetrecover.checks.trial import SnapshotTrial
 from fleetrecover.checks.without import assess_host_takedown
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -45,7 +46,13 @@ NEWEST = 1
 """The number of latest snapshots inspected on each host."""
 
 
-def check_cluster(fleet: Fleet, transport: Transport, without: str | None = None) -> CheckReport:
+def check_cluster(
+    fleet: Fleet,
+    transport: Transport,
+    without: str | None = None,
+    *,
+    run_trial: Callable[[], SnapshotTrial] | None = None,
+) -> CheckReport:
     """Check one cluster. Raises InputError if `without` is not one of its hosts."""
     if without is not None and without not in {host.name for host in fleet.hosts}:
         names = ", ".join(host.name for host in fleet.hosts)
@@ -53,10 +60,13 @@ def check_cluster(fleet: Fleet, transport: Transport, without: str | None = None
             _("--without {host}: there is no such host in the inventory", host=without),
             hint=_("hosts: {hosts}", hosts=names),
         )
+    # The trial comes first, so that the checks do not report the remains that it removes.
+    trial = run_trial() if run_trial is not None else None
     survey, options = survey_for_recovery(fleet, transport, RecoverOptions())
     conclusion = check_and_conclude(survey, diagnose(survey, options), transport, options)
     observed = collect_check_inputs(fleet, transport, survey, conclusion)
-    return run_all_checks(observed, assess_host_takedown(survey, conclusion, without) if without is not None else None)
+    takedown = assess_host_takedown(survey, conclusion, without) if without is not None else None
+    return run_all_checks(observed, takedown, trial)
 
 
 def collect_check_inputs(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conclusion) -> Observed:

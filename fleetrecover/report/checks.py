@@ -8,6 +8,7 @@ from typing import Any
 from rich.console import Console
 
 from fleetrecover.checks.table import Checked, CheckReport
+from fleetrecover.checks.trial import SnapshotTrial
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.merging import merge_similar_findings
 from fleetrecover.diagnosis.suggestions import suggests_recover
@@ -119,7 +120,12 @@ def check_document(report: CheckReport) -> dict[str, Any]:
         if asked is None
         else asdict(asked)
         | {"recoverable": asked.is_recoverable, "provable": asked.is_provably_complete, "why": asked.answer_text},
+        "trial": None if report.trial is None else _trial_document(report.trial),
     }
+
+
+def _trial_document(trial: SnapshotTrial) -> dict[str, Any]:
+    return {name: getattr(trial, name) for name in ("ok", "snapshot", "node", "revision", "keys", "seconds", "error")}
 
 
 def print_cluster_table(out: Console, rows: Sequence[ClusterRow]) -> None:

@@ -27,6 +27,11 @@ _HELP = {
     "fleetrecover_data_free_bytes": "Free bytes on the filesystem of the host's data.",
     "fleetrecover_data_size_bytes": "Bytes of the host's data.",
     "fleetrecover_snapshot_newest_timestamp_seconds": "When the host's newest intact snapshot was taken.",
+    "fleetrecover_trial_ok": "1 if `check --trial` restored and started the latest snapshot, 0 if it failed or could not run.",
+    "fleetrecover_trial_timestamp_seconds": "When the trial was made, seconds since the epoch.",
+    "fleetrecover_trial_revision": "The revision that etcd reported in the trial.",
+    "fleetrecover_trial_keys": "The number of keys that etcd reported in the trial.",
+    "fleetrecover_trial_duration_seconds": "How long the trial took on its host.",
 }
 Labels = tuple[tuple[str, str], ...]
 
@@ -51,6 +56,17 @@ class Metrics:
             for severity, host in [(found.severity, found.node or "") for found in each.findings]:
                 self._count_finding(cluster, host, each.check.name, severity)
         self._add_host_samples(report, cluster)
+        if (trial := report.trial) is not None:
+            values = {
+                "trial_ok": float(trial.ok),
+                "trial_timestamp_seconds": taken,
+                "trial_revision": trial.revision,
+                "trial_keys": trial.keys,
+                "trial_duration_seconds": trial.seconds,
+            }
+            for name, value in values.items():
+                if value is not None:
+                    self._set_sample(name, value, cluster=cluster)
 
     def add_failure(self, cluster: str, exit_code: int) -> None:
         """Add the samples of a cluster that could not be checked."""

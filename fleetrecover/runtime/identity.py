@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from fleetrecover.facts import Container, run_id_of_backup_name
 from fleetrecover.runtime.rancher_container import is_rancher
 from fleetrecover.shell.paths import DEFAULT_DATA
+from fleetrecover.shell.trial import CHECK_TRIAL
 
 LOOPBACK = ("127.0.0.1", "::1", "localhost")
 ANY_ADDRESS = ("0.0.0.0", "::")
@@ -76,6 +77,9 @@ def belongs_to_cluster(etcd: Container | RunningProcess | Listener | SnapshotHos
 
 def _instance_belongs(instance: Container, cluster: ClusterIdentity) -> Belongs:
     """The cluster ID does not count here: a member that was wiped or restored by hand has another one."""
+    # `check --trial` takes no lock, so its instance comes and goes at any time. No survey or run may judge it.
+    if (instance.created_by_run or "").startswith(CHECK_TRIAL):
+        return Belongs.NO
     if instance in cluster.local or any(_uses_data_or_url_of(instance, member) for member in cluster.local):
         return Belongs.YES
     if (instance.created_by_run or run_id_of_backup_name(instance.name)) in cluster.runs:

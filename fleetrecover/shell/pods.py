@@ -18,6 +18,7 @@ script stops the kubelet (which stops no container), stops etcd gracefully, and 
 always does. After an interruption, the marker file KUBELET tells the next script to start the kubelet.
 """
 
+import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from string.templatelib import Template
@@ -61,6 +62,7 @@ from fleetrecover.shell.syntax import (
     sh_lines,
     split_lines,
 )
+from fleetrecover.shell.trial import TRIAL_PREFIX
 
 CLI = "ctr"
 """Stands for this runtime where a command takes a container CLI."""
@@ -441,6 +443,9 @@ def run_image_program_once(image: str, words: Sequence[str], mount: tuple[str, s
     The container that writes to a mount has a fixed name, so that one from an interrupted attempt is stopped first.
     """
     ctr, name = (t"ctr --namespace k8s.io"), (t"fleetrecover-restore" if mount else t'"fleetrecover-tool-$$"')
+    # `check --trial` takes no lock. Under the fixed name it would stop the container of a restore, or of another trial.
+    if mount and (run := posixpath.basename(mount[0])).startswith(TRIAL_PREFIX):
+        name = t"fleetrecover-{run}"
     volume = ["-v", ":".join(mount)] if mount else []
     bind = ["--mount", f"type=bind,src={mount[0]},dst={mount[1]},options=rbind:rw"] if mount else []
     options = ["--rm", "--network=none", "--security-opt=label=disable", "--user=0:0", "-e", "ETCDCTL_API=3", *volume]

@@ -5,16 +5,65 @@ import posixpath
 from fleetrecover import limits
 from fleetrecover.facts import ROLE_LABEL, Role
 from fleetrecover.language import _
-from fleetrecover.model import Command
+from fleetrecover.model import Command, Result
 from fleetrecover.shell import wal_dir
-from fleetrecover.shell.base import Action
-from fleetrecover.shell.codes import DIFFERS, NO_SPACE
+from fleetrecover.shell.base import Action, Probe
+from fleetrecover.shell.codes import DIFFERS, NO_SPACE, NOT_OURS
 from fleetrecover.shell.ownership import copy_owner_and_mode
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.shell.space import check_free_kib, kib_with_margin
-from fleetrecover.shell.syntax import copy_preferring_reflink, quote, sh
+from fleetrecover.shell.syntax import copy_preferring_reflink, quote, sh, write_file
 
 TRIAL_PREFIX = "trial-"
+CHECK_TRIAL = TRIAL_PREFIX + "check-"
+"""The prefix of the ids of `check --trial`."""
+
+
+class TrialPaths(RunPaths):
+    """The paths of `check --trial`. Its token and its busy marker are in its own directory, so they block no run."""
+
+    @property
+    def lock_dir(self) -> str:
+        return self.path_of("own")
+
+
+def create_trial_dir(paths: RunPaths, token: str) -> Action:
+    """Create the directory of `check --trial`, with the token that its actions check."""
+    return Action.from_lines(
+        "trial-create",
+        t"[ ! -L {paths.backup_root} ] || exit {NOT_OURS}",
+        t"mkdir -p {paths.backup_root}",
+        t'[ "$(stat -c %u {paths.backup_root})" = "$(id -u)" ] || exit {NOT_OURS}',
+        t"mkdir -p {paths.lock_dir}",
+        write_file(paths.lock_token_file, token.encode(), 0o600),
+    )
+
+
+def remove_trial_dir(paths: RunPaths) -> Action:
+    """Remove one trial's directory, and its parent if that is then empty."""
+    return Action.from_lines(
+        "trial-remove-dir",
+        t"rm -rf -- {paths.root}",
+        t"rmdir {paths.backup_root} 2>/dev/null || true",
+        timeout=limits.REMOVE,
+    )
+
+
+def read_trial_heartbeat(paths: RunPaths) -> Probe[str]:
+    """Read when the heartbeat of `check --trial` was last written; empty if it has none."""
+    beat = posixpath.join(paths.lock_dir, "beat")
+    script = sh(t"[ ! -e {beat} ] || stat -c %Y {beat}\n")
+    return Probe(Command("trial-heartbeat", script, timeout=limits.PEEK), lambda result: result.text.strip())
+
+
+def read_disk_bytes(path: str) -> Probe[tuple[int, int]]:
+    """Read the free and the total bytes of the filesystem of `path`."""
+
+    def parse(result: Result) -> tuple[int, int]:
+        free_blocks, all_blocks, block_size = map(int, result.text.split())
+        return free_blocks * block_size, all_blocks * block_size
+
+    return Probe(Command("disk-bytes", sh(t"stat -f -c '%a %b %S' {path}\n"), timeout=limits.PEEK), parse)
 
 
 def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: str | None = None) -> Action:

@@ -9,6 +9,7 @@ import pytest
 
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.checks.table import ALL, CheckReport, run_all_checks
+from fleetrecover.checks.trial import SnapshotTrial
 from fleetrecover.checks.without import assess_host_takedown
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.finding import Severity
@@ -17,8 +18,10 @@ from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, PeerPort, Problem, Supervisor, SupervisorKind, Survey
+from fleetrecover.report.checks import check_document
 from fleetrecover.report.metrics import Metrics
 from fleetrecover.util.timestamps import parse_iso_timestamp
+from tests import schemas
 from tests.checks.exposition import read
 from tests.diagnosis.builders import EQUAL_HASHES, container_with_flags, healthy_survey, with_container, with_node_facts
 
@@ -346,3 +349,27 @@ def test_the_snapshots_check_warns_of_v2_keys_but_not_of_v2_reads(v2: V2Left, wa
     seen = healthy_survey()
     seen = with_node_facts(seen, "n2", log=replace(seen.node("n2").log, v2=v2))
     assert bad(report(seen)).get("snapshots", []) == ["snapshot-lacks-v2"] * warns
+
+
+@pytest.mark.parametrize(
+    ("trial", "code", "exit_code"),
+    [
+        (SnapshotTrial(snapshot="s", node="n2", revision=7, keys=0, seconds=1.5), "trial-passed", 0),
+        (SnapshotTrial(snapshot="s", node="n2", error="etcd has exited"), "trial-failed", 10),
+        (SnapshotTrial(error="no room"), "trial-not-run", 10),
+    ],
+)
+def test_each_outcome_reaches_the_exit_code_the_json_and_the_metrics(
+    trial: SnapshotTrial, code: str, exit_code: int
+) -> None:
+    report = run_all_checks(observed(healthy_survey()), trial=trial)
+    document = check_document(report)
+    schemas.check("check", document)
+    assert (document["exit_code"], document["trial"]["keys"]) == (exit_code, trial.keys)
+    assert [finding["code"] for finding in document["checks"][-1]["findings"]] == [code]
+    metrics = Metrics()
+    metrics.add_report(report)
+    lines = metrics.render().splitlines()
+    label = f'{{cluster="{document["cluster"]}"}}'
+    assert f"fleetrecover_trial_ok{label} {float(trial.ok)}" in lines
+    assert (f"fleetrecover_trial_keys{label} 0" in lines) is trial.ok

@@ -10,6 +10,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from fleetrecover.checks.table import CheckReport
+from fleetrecover.checks.trial import SnapshotTrial
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Unreachable
@@ -199,3 +200,17 @@ def test_the_prometheus_parser_accepts_the_metrics(tmp_path: Path) -> None:
     codes = {sample.labels["cluster"] for sample in families["fleetrecover_check_exit_code"].samples}
     assert codes == {f"c00{number}" for number in range(6)}
     assert sum(len(family.samples) for family in families.values()) == len(read(text))
+
+
+def test_a_trial_is_refused_for_many_clusters(run: Any, tmp_path: Path) -> None:
+    code, _, err = run("check", "--trial", "--all", str(tmp_path))
+    assert code == 2
+    assert "--trial tests the snapshot of one cluster" in err
+
+
+def test_check_runs_a_trial_only_if_asked(run: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        "fleetrecover.cli.subcommands.check.try_latest_snapshot", lambda _: SnapshotTrial(error="no room")
+    )
+    assert json.loads(run("check", "--json")[1])["trial"] is None
+    assert "no trial was run: no room" in run("check", "--trial")[1]

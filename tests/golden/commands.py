@@ -478,6 +478,11 @@ def _trial() -> Iterator[Made]:
     yield "copy_for_trial", trial.copy_for_trial(PLAIN, "/d/member", "/d", need=5000)
     yield "copy_for_trial wal apart", trial.copy_for_trial(APART, "/d/member", "/d", need=5000, wal="/fast/wal")
     yield "remove_trials", trial.remove_trials("docker", "/d.keep")
+    own = trial.TrialPaths("/d.keep", "trial-check-1")
+    yield "create_trial_dir", trial.create_trial_dir(own, "token")
+    yield "remove_trial_dir", trial.remove_trial_dir(own)
+    yield "read_trial_heartbeat", trial.read_trial_heartbeat(own)
+    yield "read_disk_bytes", trial.read_disk_bytes("/d")
 
 
 def _pods() -> Iterator[Made]:

@@ -1,5 +1,6 @@
 """`fleetrecover check`."""
 
+from functools import partial
 from pathlib import Path
 from shlex import quote
 from typing import Annotated
@@ -10,6 +11,8 @@ from fleetrecover.cli.context import open_fleet, open_fleet_transport, print_jso
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
 lazy from fleetrecover.flows.check import check_cluster, check_clusters_in_directory, worst_exit_code
+lazy from fleetrecover.flows.session import Environment
+lazy from fleetrecover.flows.snapshot_trial import try_latest_snapshot
 lazy from fleetrecover.report.checks import check_document, clusters_document, print_check_report, print_cluster_table
 lazy from fleetrecover.report.metrics import Metrics
 lazy from fleetrecover.util.files import write_private
@@ -33,27 +36,41 @@ Textfile = Annotated[
         "--prometheus", metavar="FILE", help=_("Write metrics for node_exporter's textfile collector (*.prom), too.")
     ),
 ]
+WithTrial = Annotated[
+    bool,
+    typer.Option("--trial", help=_("Also restore the latest snapshot on one host, and start it without a network.")),
+]
 
 
 @app.command()
-def check(without: WithoutHost = None, every: AllIn = None, prometheus: Textfile = None) -> None:
+def check(
+    without: WithoutHost = None, every: AllIn = None, prometheus: Textfile = None, trial: WithTrial = False
+) -> None:
     """Check a healthy cluster for anything that would block a recovery (read only). Exit code 0, 10, 11 or 12."""
     if every is not None and without is not None:
         raise UsageError(_("--without asks about a host of one cluster, --all about many clusters; give one of them"))
+    if every is not None and trial:
+        raise UsageError(_("--trial tests the snapshot of one cluster, --all checks many clusters; give one of them"))
     if prometheus is not None and prometheus.suffix != ".prom":
         raise UsageError(
             _("--prometheus {prometheus}: node_exporter reads files called *.prom only", prometheus=prometheus),
             hint=f"fleetrecover check --prometheus {quote(str(prometheus.with_suffix('.prom')))}",
         )
     raise typer.Exit(
-        _check_all_clusters(every, prometheus) if every is not None else _check_one_cluster(without, prometheus)
+        _check_all_clusters(every, prometheus)
+        if every is not None
+        else _check_one_cluster(without, prometheus, trial=trial)
     )
 
 
-def _check_one_cluster(without: str | None, prometheus: Path | None) -> int:
+def _check_one_cluster(without: str | None, prometheus: Path | None, *, trial: bool) -> int:
     metrics = Metrics()
     with open_fleet() as (fleet, transport):
-        report = check_cluster(fleet, transport, without)
+        run_trial = None
+        if trial:
+            env = Environment(fleet, transport, settings.build_progress_reporter(fleet))
+            run_trial = partial(try_latest_snapshot, env)
+        report = check_cluster(fleet, transport, without, run_trial=run_trial)
     metrics.add_report(report)
     _write_metrics_file(metrics.render(), prometheus)
     if settings.json:

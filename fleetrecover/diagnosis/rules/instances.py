@@ -60,6 +60,7 @@ from fleetrecover.runtime import (
     uses_systemd_unit,
 )
 from fleetrecover.shell.syntax import join, quote
+from fleetrecover.shell.trial import CHECK_TRIAL
 
 
 def _explains_lack_of_access(survey: Survey, lack: Finding, other: Finding) -> bool:
@@ -748,6 +749,10 @@ LEFTOVER_TRIAL = FindingType(
     N_("{node}: an interrupted trial left {path} ({size:,.0f} MB)"),
     N_("the next `fleetrecover diagnose --trial` removes it"),
 )
+_OF_CHECK_TRIAL = LEFTOVER_TRIAL.with_wording(
+    N_("{node}: a trial that is running or was interrupted has {path} ({size:,.0f} MB)"),
+    N_("if it was interrupted, the next `fleetrecover check --trial` removes it"),
+)
 
 
 def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
@@ -770,7 +775,8 @@ def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Findin
             )
     for run in list_runs(survey):
         if run.is_trial and (run_dir := run.run_dir_on_host(node.name)) is not None:
-            yield LEFTOVER_TRIAL.build_finding(node.name, path=run_dir.path, size=run_dir.bytes / 1e6)
+            wording = _OF_CHECK_TRIAL if run.id.startswith(CHECK_TRIAL) else LEFTOVER_TRIAL
+            yield wording.build_finding(node.name, path=run_dir.path, size=run_dir.bytes / 1e6)
 
 
 NO_RESTART_POLICY = FindingType(

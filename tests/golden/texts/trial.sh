@@ -59,3 +59,32 @@ done
 rm -rf -- /d.keep/trial-*
 undo: only temporary copies are removed
 
+=== create_trial_dir
+trial-create: at most 60.0 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+[ ! -L /d.keep ] || exit 72
+mkdir -p /d.keep
+[ "$(stat -c %u /d.keep)" = "$(id -u)" ] || exit 72
+mkdir -p /d.keep/trial-check-1/own
+(umask 077; t=/d.keep/trial-check-1/own/token.new; trap 'rm -f "$t"' EXIT; trap 'exit 143' HUP INT TERM
+if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
+{ printf '\164\157\153\145\156'; } >"$t" && { sync -d "$t" 2>/dev/null || dd if=/dev/null conv=fsync 2>/dev/null 1<"$t" || [ ! -e "$t" ] || sync; } && mv -f "$t" /d.keep/trial-check-1/own/token && trap - EXIT && { sync -d /d.keep/trial-check-1/own 2>/dev/null || dd if=/dev/null conv=fsync 2>/dev/null 1</d.keep/trial-check-1/own || [ ! -e /d.keep/trial-check-1/own ] || sync; })
+undo: -
+
+=== remove_trial_dir
+trial-remove-dir: at most 300.0 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+rm -rf -- /d.keep/trial-check-1
+rmdir /d.keep 2>/dev/null || true
+undo: -
+
+=== read_trial_heartbeat
+trial-heartbeat: at most 20.0 s, 8388608 bytes, exit codes 0
+[ ! -e /d.keep/trial-check-1/own/beat ] || stat -c %Y /d.keep/trial-check-1/own/beat
+
+=== read_disk_bytes
+disk-bytes: at most 20.0 s, 8388608 bytes, exit codes 0
+stat -f -c '%a %b %S' /d
+
