@@ -152,11 +152,18 @@ def read_past_runs(directory: Path | None = None) -> Iterator[PastRun]:
 
 
 def _list_journals(root: Path) -> list[Path]:
-    """Return the journals of all clusters, oldest first. Raises OSError for a directory that `glob` would skip in silence."""
+    """Return the journals of all clusters, oldest first. Raises OSError if there are none, and a directory cannot be listed."""
     if not is_directory(root):
         return []
-    clusters = filter(is_directory, root.iterdir())
-    journals = [path for cluster in clusters for path in cluster.iterdir() if path.suffix == ".jsonl"]
+    journals: list[Path] = []
+    denied = None
+    for cluster in filter(is_directory, root.iterdir()):
+        try:
+            journals += (path for path in cluster.iterdir() if path.suffix == ".jsonl")
+        except OSError as error:  # one such as lost+found must not hide the others
+            denied = error
+    if denied is not None and not journals:
+        raise denied
     return sorted(journals, key=lambda path: path.name)
 
 

@@ -167,6 +167,21 @@ def test_journals_that_may_not_be_listed_are_not_called_absent(tmp_path, monkeyp
     assert "Permission denied" in " ".join(capsys.readouterr().err.split())
 
 
+def test_a_directory_that_may_not_be_listed_hides_no_other_journal(tmp_path, monkeypatch):
+    for name in ("lost+found", "prod"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "prod/r20260101T000000Z-1ead.jsonl").touch()
+    scandir = os.scandir
+
+    def denied(path):
+        if Path(path).name == "lost+found":
+            raise PermissionError(errno.EACCES, "Permission denied", str(path))
+        return scandir(path)
+
+    monkeypatch.setattr(os, "scandir", denied)
+    assert [each.run for each in read_past_runs(tmp_path)] == ["r20260101T000000Z-1ead"]
+
+
 @pytest.mark.usefixtures("closed_directory")
 def test_a_snapshot_that_may_not_be_looked_at_is_taken_for_a_path_on_the_nodes(tmp_path):
     assert resolve_local_file(str(tmp_path / "closed/snapshot.zip")) is None

@@ -59,7 +59,7 @@ def test_the_printed_recover_starts_held_members_above_the_served_revision(fleet
         request.addfinalizer(lambda: unmanage(lab))
         manage(lab, MAKES)
     written, seen, undone = recover_undo_and_find_disks(lab, tool, runtime)
-    recovered = type_next(lab, tool, undone, "recover")
+    recovered = type_next(lab, tool, undone, "fleetrecover recover")
     assert recovered.code == 0, recovered.err
     assert lab.client().revision() > seen
     assert_whole(lab, tool, written)
@@ -82,7 +82,7 @@ def test_members_that_differ_are_refused_and_the_printed_start_keeps_the_majorit
         for found in re.finditer(b"original", file.read()):
             file.seek(found.start())
             file.write(b"tampered")
-    refused = type_next(lab, tool, undone, "recover")
+    refused = type_next(lab, tool, undone, "fleetrecover recover")
     assert refused.code == 20, refused.err
     started = type_next(lab, tool, refused, "--keep-revision")
     assert started.code == 0, started.err

@@ -115,8 +115,8 @@ def test_a_step_that_fails_ends_with_the_writable_members_and_a_step_to_take_fir
     assert ("No member" in error.message) == (writable == 0)
     assert error.hint.startswith(hint or "look for the cause on n")
     assert "--dead" not in error.hint
-    if "fleetrecover undo" in error.hint:
-        run = re.search(r"undo (\S+)`", error.hint)[1]
+    if offered := re.search(r"fleetrecover undo (\S+)`", error.hint):
+        run = offered[1]
         # A dead host keeps an undo open, after it has rolled the others back.
         assert re.match(rf"undone|run {run} is undone on n1;", say(world.copy(), "undo", run=run).message)
     if kind in commands():

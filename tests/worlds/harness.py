@@ -517,7 +517,7 @@ def _undo(world: World, command: Command, answer: Answer) -> None:
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
     answer.is_available, answer.lowered_revision = done.is_available, done.lowered_revision
     answer.next_steps = fleetrecover.flows.undo.flow.advise_on_revision(
-        holds=done.holds, is_lowered=done.lowered_revision
+        done.run, holds=done.holds, is_lowered=done.lowered_revision
     )
 
 

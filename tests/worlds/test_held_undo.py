@@ -107,6 +107,27 @@ def test_keep_revision_starts_held_members_and_says_what_to_restart() -> None:
     assert_plain_start(world)
 
 
+def test_the_offered_undo_starts_held_members_beside_an_unreachable_host() -> None:
+    world = serving(3, writes=5)
+    off(world, "n2", "n3")
+    assert type_in(world, Command("recover", frozenset({"n2", "n3"}))).code == 10
+    run = world.last_run
+    assert f"`fleetrecover undo {run} --keep-revision`" in type_in(world, UNDO).next_steps.text
+    on(world, "n2")
+    answer = type_in(world, Command("undo", run=run, keep_revision=True))
+    assert "restart every kube-apiserver" in answer.next_steps.text
+    assert [host.name for host in oracle.serving(world)] == ["n1", "n2"]
+
+
+def test_an_undo_that_releases_held_members_moves_no_disk_that_was_put_back() -> None:
+    world, _ = held_with_disks_back()
+    disks = [host.disk for host in world.hosts[1:]]
+    answer = type_in(world, UNDO_ANYWAY)
+    assert (answer.code, answer.lowered_revision) == (0, True), answer.message
+    assert [host.disk for host in world.hosts[1:]] == disks
+    assert world.host("n1").containers[0].restart_policy == "always"
+
+
 def test_a_quorum_that_was_started_by_hand_ends_the_hold() -> None:
     world, _ = held_with_disks_back()
     for host in world.hosts:
@@ -164,7 +185,7 @@ def test_the_ending_says_if_the_absent_hosts_are_a_quorum(size: int, dead, is_to
     assert answer.code == 21
     assert not any(host.process for host in world.hosts)
     assert "`fleetrecover recover`" in answer.next_steps.text
-    assert ("restart the API servers" in answer.next_steps.text) is is_told
+    assert ("can form a quorum by themselves" in answer.next_steps.text) is is_told
 
 
 def test_the_undo_of_a_rebuild_of_a_cluster_that_served_is_refused_and_not_held() -> None:

@@ -143,6 +143,26 @@ def test_a_signal_after_any_effect_leaves_the_run_open_or_lets_it_end(job: str, 
     assert codes == {0, 130}
 
 
+def test_a_restore_is_closed_before_it_waits_for_kubernetes(monkeypatch) -> None:
+    world = broken_cluster("healthy")
+    monkeypatch.setattr(
+        "fleetrecover.flows.restore.run.await_and_check_kubernetes", mock.Mock(side_effect=KeyboardInterrupt)
+    )
+    type_in(world, RESTORE)
+    assert runs_of(world)[0] == {world.last_run}
+
+
+@pytest.mark.parametrize(("lost", "is_refused"), [(("n2", "n3"), True), (("n3",), False)])
+def test_a_resumed_restore_starts_no_quorum_of_hosts_that_have_lost_its_data(lost, is_refused) -> None:
+    world = broken_cluster("healthy")
+    world.hazard = Hazard(1, "interrupt", when=lambda now: now.stops and len(oracle.serving(now)) == 3)
+    assert type_in(world, RESTORE).code == 130
+    wiped(world, *lost)
+    answer = type_in(world, RESTORE)
+    assert (answer.code == 20 and "is gone from" in answer.message) is is_refused, answer.message
+    assert world.snapshot.writes <= world.host("n1").disk.writes
+
+
 def test_a_restore_whose_last_answers_are_lost_does_not_advise_its_repetition() -> None:
     world = broken_cluster("healthy")
     is_closed = lambda now: any(each.finished for each in now.hosts[0].kept.values())  # noqa: E731

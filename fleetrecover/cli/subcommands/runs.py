@@ -115,7 +115,9 @@ def undo(
 def _advise_after_undo(done: UndoReport) -> Advice:
     if done.outcome != "nothing" and not done.is_available and not done.holds:
         return as_advice(done.kubernetes.advice, DIAGNOSE_ADVICE)
-    advice = as_advice(done.kubernetes.advice, advise_on_revision(holds=done.holds, is_lowered=done.lowered_revision))
+    advice = as_advice(
+        done.kubernetes.advice, advise_on_revision(done.run, holds=done.holds, is_lowered=done.lowered_revision)
+    )
     if done.previous_run is None:
         return advice
     earlier = _("Only to roll back the run before it too: `fleetrecover undo {run}`", run=done.previous_run)

@@ -83,7 +83,6 @@ from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import collect_pod_setups
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import verify_cluster
-from fleetrecover.util.signals import finish_despite_signals
 
 
 @dataclass(frozen=True)
@@ -215,21 +214,18 @@ class RestoreRun:
         latest_survey, verification = self.verify_with_retries(plan, trial)
         plan = _plan_without_failed_hosts(plan, self._left_out.errors)
         verified_at = self.env.clock()
+        # The waits come after the closing, because a run that a lost link leaves open would block the next recovery.
+        schedules = ""
+        if verification.ok and not self.failures:
+            failures, schedules = close_run(driver, plan.closing, self._left_out, latest_survey)
+            self.failures.update(failures)
+        closed = verification.ok and not self.failures
         writable = driver.moments.get("writable")
         remaining = self._prepare_remaining_work(survey, latest_survey, plan)
         kept = keep_marked_snapshots(
             latest_survey, self.env.transport, self.planner.snapshot_reads, plan.run, self.planner.given_up_by(plan)
         )
-        # The run is closed last. Whatever ends the command before that, the same command resumes it and restores nothing.
-        can_close = verification.ok and not self.failures
-        if can_close:
-            finish_despite_signals()
         kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.handle.kubelets)
-        schedules = ""
-        if can_close:
-            failures, schedules = close_run(driver, plan.closing, self._left_out, latest_survey)
-            self.failures.update(failures)
-        closed = can_close and not self.failures
         later_runs = Advice(facts=tuple(map(describe_continuation_run, self._left_out.later_runs)))
         return RestoreReport(
             run=plan.run,
@@ -504,7 +500,7 @@ class RestoreRun:
         def verify() -> tuple[Survey, Verification]:
             survey, verification = verify_cluster(self.env.fleet, transport, build_expectation)
             disarming = disarm_restored_alarm_stage(survey, verification, build_expectation(survey).hosts, plan.run)
-            if disarming is None:
+            if disarming is None or not plan.disarms_alarm:
                 return survey, verification
             self.build_driver(survey).run_stage(disarming)
             return verify_cluster(self.env.fleet, transport, build_expectation)

@@ -53,7 +53,7 @@ from fleetrecover.flows.undo.revision import may_have_served, raise_revision_for
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host
-from fleetrecover.next_steps import Advice, as_advice
+from fleetrecover.next_steps import Advice, NextStep, as_advice
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
@@ -64,6 +64,7 @@ from fleetrecover.planning.undo.revision import (
     has_undo_begun_to_hold,
     list_raising_runs_to_undo,
     may_plan_raise,
+    reopen_held_undo,
     with_raise_recorded,
 )
 from fleetrecover.planning.undo.safety import build_lower_revision_refusal
@@ -183,11 +184,16 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         refuse_missing_permissions(survey.nodes)
         with raise_held_if_run_is_active(self.env, survey):
             run = agreed.run if agreed else _resolve_run_to_undo(survey, self.run_name)
+            releases = self.keep_revision and find_run_awaiting_raise(survey) == run
+            if releases:
+                survey = reopen_held_undo(survey, run)
             later = _list_later_runs(survey, run)
             may_raise = may_plan_raise(survey, run, later)
             survey, make_plan = _read_backups(self.env, survey, run, later)
             plan = make_plan(may_raise=may_raise)
-            if self.must_hold(survey, plan):
+            if releases:
+                plan = replace(plan, lowers_revision=True)
+            elif self.must_hold(survey, plan):
                 plan = make_plan(holds=True)
             if not plan.stages and agreed is None:
                 return NothingToDo(_build_already_undone_report(survey, plan))
@@ -201,9 +207,11 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
 
     def must_hold(self, survey: Survey, plan: u.UndoPlan) -> bool:
         """Return whether the members stay stopped, so that no returning machine gives them a quorum at the old revision."""
+        if self.keep_revision:
+            return False
         if plan.agreed:
             return has_undo_begun_to_hold(survey, [plan.run, *plan.later])
-        return plan.goes_below_served_revision and not plan.leaves_quorum and not self.keep_revision
+        return plan.goes_below_served_revision and not plan.leaves_quorum
 
     def list_losses(self, seen: Observation[u.UndoPlan]) -> Losses | None:
         if seen.plan.agreed or seen.plan.written_since == 0:
@@ -249,9 +257,9 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             notes += [_("the revision could not be raised: {problem}", problem=problem)] if problem else []
         driver = build_undo_driver(env, survey, handle)
         failed = driver.run_stages_despite_failures(plan.stages)
-        with _add_advice_on_error(advise_on_revision(holds=plan.holds, is_lowered=lowers_revision)):
+        with _add_advice_on_error(advise_on_revision(plan.run, holds=plan.holds, is_lowered=lowers_revision)):
             # Hosts that an earlier attempt has held no longer look as they did before the run.
-            report = _verify_undo_and_report(env, plan, driver, failed, only=plan.nodes if plan.holds else None)
+            report = _verify_undo_and_report(env, plan, driver, failed, only=plan.nodes if plan.agreed else None)
         if seen.plan.changes_members and seen.plan.kind == RESTORE:
             release_marks_of_undone_restore(seen.survey, env.transport, env.events, seen.run)
         if seen.plan.changes_members:
@@ -370,7 +378,7 @@ def _build_unfinished_raise_error(survey: Survey, rest: str) -> StoppedPartWay:
     return error.record_failures({node.name: Unreachable(node.name, u.why_unreachable(node)) for node in away})
 
 
-def advise_on_revision(*, holds: bool, is_lowered: bool) -> Advice:
+def advise_on_revision(run: str, *, holds: bool, is_lowered: bool) -> Advice:
     """Return what an undo leaves to do about the revision."""
     if not holds:
         return as_advice(restart_clients_advice() if is_lowered else None)
@@ -379,7 +387,13 @@ def advise_on_revision(*, holds: bool, is_lowered: bool) -> Advice:
         "clients have seen, run `{recover}`",
         recover=RECOVER,
     )
-    return as_advice(step) + as_advice(_("Note: {note}", note=u.ABSENT_QUORUM) if is_lowered else None).postponed()
+    anyway = _(
+        "Or start them at the old revision. After that, as after a start by hand, restart the API servers first, and then "
+        "every other client that watches: `{command}`",
+        command=Rerun(("undo", run, "--keep-revision")),
+    )
+    absent = _("Note: {note}", note=u.ABSENT_QUORUM) if is_lowered else None
+    return as_advice(step, NextStep(anyway, is_alternative=True)) + as_advice(absent).postponed()
 
 
 @contextmanager

@@ -128,6 +128,7 @@ class RestorePlan:
     second_cluster: tuple[str, ...] = ()  # as in `Plan`
     dead: tuple[str, ...] = ()  # the hosts that were declared dead
     has_moved_data: bool = False  # an earlier attempt has, so some data may be the snapshot's
+    disarms_alarm: bool = False  # the cluster has CORRUPT, and a note has said what the restore does about it
 
     @property
     def steps(self) -> tuple[Step, ...]:

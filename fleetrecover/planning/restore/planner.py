@@ -18,7 +18,7 @@ from shlex import quote
 from typing import Any
 
 from fleetrecover.cluster.interrupted import mark_run_withdrawn
-from fleetrecover.cluster.members import group_differing_members
+from fleetrecover.cluster.members import group_differing_members, quorum
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun, Run, can_undo, find_open_run, run_by_id
 from fleetrecover.cluster.supervisors import is_recreated_by_unit
@@ -86,6 +86,8 @@ def make_restore_plan(
             ),
             hint=_("{finish}roll it back: `fleetrecover undo {run_open}`", finish=finish, run_open=run_open),
         )
+    if ours is not None and note is not None:
+        _refuse_empty_quorum(survey, run_by_id(survey, ours.run), inputs, len(note.get("hosts", ())))
     require_compatible_snapshot(survey, inputs)
     ctx = PlanContext(
         survey=survey,
@@ -174,6 +176,26 @@ def _build_changed_name_refusal(run: Run, note: Mapping[str, Any], inputs: Resto
             older = _("to restore the earlier snapshot, name the run's copy instead: {copy}", copy=quote(copy))
             return Refused.with_nothing_changed(problem, hint=join_text("; ", (hint, older)))
     return Refused.with_nothing_changed(problem, hint=hint)
+
+
+def _refuse_empty_quorum(survey: Survey, run: Run, inputs: RestoreInputs, voters: int) -> None:
+    """Refuse to resume if a quorum has lost the restored data. Those hosts would outvote the rest as an empty cluster."""
+    restored = {manifest.restored.cluster for manifest in run.manifests if manifest.restored}
+    lost = []
+    for node in survey.nodes:
+        has_other_data = bool(restored) and node.log is not None and node.log.cluster_id not in restored
+        has_no_data = node.data is not None and not node.has_member_data
+        if inputs.states.get(node.name, RestoreState()).is_installed and (has_no_data or has_other_data):
+            lost.append(node.name)
+    if len(lost) >= quorum(voters):
+        raise Refused.with_nothing_changed(
+            _("the data that run {run} has restored is gone from {hosts}", run=run.id, hosts=", ".join(lost)),
+            hint=_(
+                "roll the run back, which keeps the remaining members' newer data as a backup, and then restore again: "
+                "`fleetrecover undo {run}`",
+                run=run.id,
+            ),
+        )
 
 
 def _refuse_other_open_run(survey: Survey, open_run: ActiveRun | None) -> None:

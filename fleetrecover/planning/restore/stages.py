@@ -12,6 +12,7 @@ from fleetrecover.cluster.instances import (
 )
 from fleetrecover.cluster.obstacles import exclude_supplied_paths
 from fleetrecover.cluster.supervisors import units_starting_etcd
+from fleetrecover.cluster.symptoms import CORRUPT, raised_alarm_kinds
 from fleetrecover.facts import RESTORE, Definition, NodeFacts, Role
 from fleetrecover.language import _
 from fleetrecover.planning.certificates import with_certificates_stage
@@ -104,6 +105,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
             name for name, why in ctx.left_out_reasons.items() if why is LeftOutReason.CANNOT_JOIN
         ),
         second_cluster=second_cluster,
+        disarms_alarm=CORRUPT in raised_alarm_kinds(ctx.survey.nodes),
         dead=tuple(name for name in ctx.left_out if name in ctx.options.dead),
     )
 

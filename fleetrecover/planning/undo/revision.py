@@ -19,7 +19,7 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import Run, RunState, list_runs, run_by_id
 from fleetrecover.cluster.supervisors import units_starting_etcd
-from fleetrecover.facts import RESET, RESTORE, NodeFacts, Survey
+from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, Survey
 from fleetrecover.planning.undo.start_order import StartOrder
 from fleetrecover.steps import BeginUndo, Stage, Step
 
@@ -87,8 +87,22 @@ def is_old_data_below_served_revision(survey: Survey, run: str) -> bool:
 
 
 def has_undo_begun_to_hold(survey: Survey, runs: Iterable[str]) -> bool:
-    """Return whether an undo of these runs has chosen to leave the members stopped. It keeps to that choice."""
+    """Return whether an undo of these runs has chosen to leave the members stopped."""
     return any(run_dir.undo_holds for run in runs for __, run_dir in run_by_id(survey, run).dirs)
+
+
+def reopen_held_undo(survey: Survey, run: str) -> Survey:
+    """Return the survey in which a held undo has put the data back, and has yet to start the members as they are."""
+
+    def reopen(node: NodeFacts, run_dir: RunDir) -> RunDir:
+        # A disk that was put back since is not the run's, and the undo would move it away.
+        has_new_disk = run_dir.no_data and node.has_member_data
+        if run_dir.run != run or not (run_dir.undone and run_dir.undo_holds) or has_new_disk:
+            return run_dir
+        return replace(run_dir, undone=False, undoing=True, undo_holds=False)
+
+    nodes = (replace(node, run_dirs=tuple(reopen(node, each) for each in node.run_dirs)) for node in survey.nodes)
+    return replace(survey, nodes=tuple(nodes))
 
 
 def may_plan_raise(survey: Survey, run: str, later_runs: Sequence[str]) -> bool:

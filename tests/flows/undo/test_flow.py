@@ -37,6 +37,7 @@ class World:
             monkeypatch.setattr(module, "take_survey", lambda *_, **__: self.survey())
             monkeypatch.setattr(module, "build_undo_driver", lambda *_: self)
         monkeypatch.setattr(undo, "read_backup_leased_keys", lambda *_: None)
+        monkeypatch.setattr(undo, "move_kept_snapshots_back", lambda *_: None)
         monkeypatch.setattr(cleanup, "verify_cluster", lambda *_, **__: (self.survey(), self.judged()))
         monkeypatch.setattr(session, "lock_nodes", lambda *_: contextlib.nullcontext(SimpleNamespace(token="t")))
 
