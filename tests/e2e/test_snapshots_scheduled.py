@@ -24,10 +24,12 @@ def test_schedule_unschedule_and_prune_on_one_member(fleet: Fleet) -> None:
     for name in ("night-1", "night-2"):
         lab.client().put(f"/{name}", "1")
         saved(tool, name)
-    last_scheduled = max(directory.glob("fleetrecover-r_*")).name
+    # An idle cluster gives several files of one content, which count as one snapshot.
+    scheduled_files = sorted(directory.glob("fleetrecover-r_*"))
+    last_scheduled = [path.name for path in scheduled_files if path.read_bytes() == scheduled_files[-1].read_bytes()]
     pruned = tool.run("snapshot", "prune", "--keep", "1", "--by-hand", "--yes", lab.name)
     assert pruned.code == 0, pruned.err
-    assert sorted(path.name for path in directory.glob("[!.]*")) == [last_scheduled, "night-2.zip"]
+    assert sorted(path.name for path in directory.glob("[!.]*")) == [*last_scheduled, "night-2.zip"]
 
 
 @pytest.mark.slow
