@@ -40,6 +40,8 @@ _DENIED = re.compile("permission denied|error listing data dir")
 """etcd 3.4 does not say why it cannot list its data directory."""
 _STREAMS = frozenset({"default", "stderr", "stdout", "/dev/stderr", "/dev/stdout", "systemd/journal"})
 """The values of --log-outputs that reach the runtime's log."""
+_SCHEME = re.compile(r"^[A-Za-z][A-Za-z0-9+.-]*:(?://)?")
+"""A scheme before such a value, as in RKE2's `nonblock:stderr`."""
 _PANICS_WITHIN = 60.0
 """Seconds after its start within which etcd has heard from the leader, if there is one."""
 _BY_SIGNAL = 128
@@ -143,7 +145,7 @@ def _describe_log_gap(node: NodeFacts, own: Container, text: str, now: float) ->
         return ""
     given = own.config.given if own.config is not None else {}
     outputs = given.get("log-outputs") or given.get("log-output") or "default"
-    if _STREAMS.isdisjoint(outputs.split(",")):
+    if _STREAMS.isdisjoint(_SCHEME.sub("", output) for output in outputs.split(",")):
         return _("etcd logs to {file}", file=outputs)
     started = parse_iso_timestamp(own.started_at)
     if started is not None and log_predates_start(text, started, now, node.utc_offset):

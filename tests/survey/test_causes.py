@@ -55,11 +55,19 @@ def doubts_about_the_log(survey):
         ("2025-12-31T23:00:00.0Z end of the log\n", "", "no line since etcd's last start"),
         ("", "", "no line since etcd's last start"),
         ("2026-01-01T00:00:01.0Z end of the log\n", "--log-outputs=/var/log/etcd.log", "logs to /var/log/etcd.log"),
+        ("2026-01-01T00:00:01.0Z end of the log\n", "--log-outputs=file:///log/stderr", "logs to file:///log/stderr"),
+        ("2026-01-01T00:00:01.0Z end of the log\n", "--log-outputs=/log/etcd:stderr", "logs to /log/etcd:stderr"),
     ],
 )
 def test_a_log_that_does_not_cover_the_running_etcd_is_unknown(log, flag, reason):
     [doubt] = doubts_about_the_log(surveyed(flag, recent_log=log))
     assert reason in doubt
+
+
+@pytest.mark.parametrize("outputs", ["nonblock:stderr", "later://stdout", "/var/log/etcd.log,file:///dev/stderr"])
+def test_a_log_that_goes_to_a_stream_is_known_whatever_its_scheme(outputs):
+    survey = surveyed(f"--log-outputs={outputs}", recent_log="2026-01-01T00:00:01.0Z end of the log\n")
+    assert doubts_about_the_log(survey) == []
 
 
 def test_a_quiet_log_and_that_of_an_etcd_that_has_just_started_are_known():
