@@ -14,8 +14,13 @@ STACK_LINES = 1000
 """The number of extra lines fetched, so that the line before a stack trace is included."""
 _WRAPPER_FATAL = re.compile(r" level=fatal msg=|\[FATAL\] |^F\d{4} [\d:.]+ +\d+ \S+\] ")
 """The marks of a fatal error of k3s or RKE2, of Rancher, and of the Kubernetes components inside them."""
-FATAL = re.compile(r'"level":"(?:fatal|panic)"|(?:^|\s)C \||\bpanic:|\bfatal error:|' + _WRAPPER_FATAL.pattern)
-"""The marks of a fatal error in JSON logs (3.4 and later), in capnslog (before 3.5), from the Go runtime, and of a wrapper."""
+_ETCD_FATAL = r'"level":"(?:fatal|panic)"|(?:^|\s)C \||\bpanic:|\bfatal error:'
+"""The marks of a fatal error in JSON logs (3.4 and later), in capnslog (before 3.5), and from the Go runtime."""
+_REJECTED_FLAG = (
+    r'^(?=flag (?:provided but not defined|needs an argument): -|invalid (?:boolean )?value ".*" for (?:flag )?-)'
+)
+"""The line of Go's `flag` package before etcd's usage text. The match is empty, because a mark is cut from the error."""
+FATAL = re.compile(f"{_ETCD_FATAL}|{_REJECTED_FLAG}|{_WRAPPER_FATAL.pattern}")
 FORGOTTEN = "is out of range [lastIndex("
 """Part of etcd's panic when the leader remembers more of its log than it has."""
 _RECEIVED = re.compile(r"(?:@(\d{1,11}(?:\.\d+)?)|\S+ std(?:out|err) [FP]|\d{4}-\d\d-\d\dT\S+)(?: |$)")

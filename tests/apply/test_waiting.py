@@ -272,6 +272,42 @@ def test_a_member_is_described_by_its_exit_reason_and_last_two_log_lines(bench: 
     ]
 
 
+USAGE = """Usage:
+
+  etcd [flags]
+    Start an etcd server.
+
+  etcd --version
+    Show the version of etcd.
+
+  etcd -h | --help
+    Show the help information about etcd.
+
+  etcd --config-file
+    Path to the server configuration file.
+
+  etcd gateway
+    Run the stateless pass-through etcd TCP connection forwarding proxy.
+
+  etcd grpc-proxy
+    Run the stateless etcd v3 gRPC L7 reverse proxy.
+"""
+
+
+@pytest.mark.parametrize(
+    "rejection",
+    [
+        "flag provided but not defined: -experimental-watch-progress-notify-interval",
+        'invalid value "8GB" for flag -quota-backend-bytes: parse error',
+        'invalid boolean value "yes" for -pre-vote: parse error',
+        "flag needs an argument: -name",
+    ],
+)
+def test_an_error_quotes_the_line_that_names_a_rejected_flag(bench: Bench, rejection: str) -> None:
+    bench.cluster.told["etcd1"] = "".join(f"@1767225600.5 {line}\n" for line in (rejection, *USAGE.splitlines()))
+    assert describe_instance_and_log(bench.driver, "etcd1", "etcd").endswith(f"last log output: {rejection}")
+
+
 def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join("1234567")
     assert (

@@ -36,3 +36,9 @@ def test_one_log_does_not_hide_the_error_that_ends_another():
     chatter = "waiting\n" * 20
     assert find_fatal_error(f"{chatter}{NEXT_LOG}\npanic: torn\n") == "torn"
     assert find_fatal_error(f"panic: torn\n{NEXT_LOG}\n{chatter}") == "torn"
+
+
+def test_a_rejected_flag_is_a_fatal_error_but_a_warning_that_quotes_one_is_not():
+    rejection = "flag provided but not defined: -later"
+    assert find_fatal_error(f"{rejection}\nUsage:\n") == rejection
+    assert find_fatal_error(f"W | a job has failed: {rejection}\n") == ""
