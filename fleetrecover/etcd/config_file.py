@@ -1,4 +1,4 @@
-"""Convert the YAML of etcd's `--config-file` to the equivalent flags.
+"""Convert the YAML of etcd's `--config-file` to the equivalent flags, and choose those that a test copy needs.
 
 With that file etcd ignores every other flag and variable. The keys are the flags' names, but for the sections of TLS and of
 sockets (etcd `embed/config.go`; `etcd.conf.yml.sample`), and durations are nanoseconds there.
@@ -11,12 +11,46 @@ from typing import Any
 from fleetrecover.errors import Unsupported
 from fleetrecover.language import _
 from fleetrecover.util.documents import parse_yaml
+from fleetrecover.util.text import parse_version_numbers
 
 SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-", "socket-options": "socket-"}
 PEER_ONLY = {"allowed-cn": "peer-cert-allowed-cn", "allowed-hostname": "peer-cert-allowed-hostname"}
 MOST_BYTES = 1 << 20
 _DURATION = re.compile(r"(?<!^heartbeat)(?<!^election)-(time|interval|timeout|duration)$")
 """Matches the names of durations. The two settings in milliseconds are plain numbers in both forms."""
+
+_NEEDED_BY_COPY = (
+    "name",  # the member's identity
+    "data-dir",  # this and the next are then pointed at the copy
+    "wal-dir",
+    "quota-backend-bytes",  # under a smaller quota, replaying the log raises a NOSPACE alarm
+    "max-request-bytes",  # this and the next: the copy accepts the requests that the member does
+    "max-txn-ops",
+    "max-wals",  # the copy may become the member's data, and must not purge WAL files that the member keeps
+)
+"""The settings that a test copy needs, and that every etcd from 3.3 to 3.7 has as flags."""
+_CHECKPOINTS = ("experimental-enable-lease-checkpoint", "experimental-enable-lease-checkpoint-persist")
+"""Together they make etcd store a lease's remaining time when it applies a checkpoint. From 3.6 on it always does."""
+_MEMBERSHIP_AND_V2 = (
+    "max-learners",  # etcd neither starts with more learners nor applies an entry that adds one
+    "v2-deprecation",  # decides whether etcd starts on data that has v2 keys
+)
+_NEEDED_BY_COPY_IN: Mapping[tuple[int, ...], tuple[str, ...]] = {
+    (3, 4): (
+        *_CHECKPOINTS,
+        "bcrypt-cost",  # 3.4 hashes a password when it applies the entry
+        "next-cluster-version-compatible",  # lets it start on the data of 3.5
+    ),
+    (3, 5): _CHECKPOINTS,
+    (3, 6): _MEMBERSHIP_AND_V2,
+    (3, 7): _MEMBERSHIP_AND_V2,
+}
+"""The further settings that a test copy needs, by the minor version of the etcd that boots it."""
+
+
+def list_settings_needed_by_copy(version: str) -> tuple[str, ...]:
+    """Return the settings of a file that a test copy gets. `version` is that of the etcd that boots it, or "" if unknown."""
+    return _NEEDED_BY_COPY + _NEEDED_BY_COPY_IN.get(parse_version_numbers(version, 2), ())
 
 
 def parse_config_file_flags(text: str, path: str) -> dict[str, str]:

@@ -172,7 +172,7 @@ def inline_config_file(spec: UnitSpec, path: str, text: str) -> UnitSpec:
     flags = tuple(f"--{name}={value}" for name, value in parse_config_file_flags(text, path).items())
     at = next(n for n, word in enumerate(spec.argv) if word.rpartition("/")[2] == "etcd")
     env = tuple(pair for pair in spec.env if not pair[0].startswith("ETCD_"))
-    return replace(spec, argv=(*spec.argv[: at + 1], *flags), env=env)
+    return replace(spec, argv=(*spec.argv[: at + 1], *flags), env=env, from_file=True)
 
 
 def as_embedded_etcd(spec: UnitSpec) -> UnitSpec:

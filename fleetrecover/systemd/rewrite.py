@@ -1,7 +1,7 @@
 """Derive the service definitions for an isolated copy, a joiner and another host.
 
 etcd's arguments and variables are rewritten the same way under every runtime, so the service is treated as a container
-that sees the host's files at their own paths. Its other settings are kept.
+that sees the host's files at their own paths. Its other settings are kept, except in a copy whose settings come from a file.
 """
 
 import posixpath
@@ -13,6 +13,7 @@ from fleetrecover.docker.etcd_config import set_etcd_flags
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
+from fleetrecover.etcd.config_file import list_settings_needed_by_copy
 from fleetrecover.language import _
 from fleetrecover.systemd.unit import UnitSpec
 
@@ -38,8 +39,8 @@ def unit_to_container_spec(spec: UnitSpec) -> ContainerSpec:
 
 
 def with_argv_and_env(spec: UnitSpec, container: ContainerSpec) -> UnitSpec:
-    """Return the service with that container's arguments and variables."""
-    return replace(spec, argv=container.argv, env=tuple(sorted(container.environment.items())))
+    """Return the service with that container's arguments and variables. It is started with those, and not from a file."""
+    return replace(spec, argv=container.argv, env=tuple(sorted(container.environment.items())), from_file=False)
 
 
 def derive_isolated_unit(
@@ -58,6 +59,11 @@ def derive_isolated_unit(
     # Model the directories as identity mounts for the container rewrite, then point etcd at the copy.
     seen = dict.fromkeys((config.data_dir, *([config.wal_dir] if config.separate_wal_dir else [])))
     own = replace(unit_to_container_spec(spec), binds=tuple(f"{path}:{path}" for path in seen))
+    # etcd ignores an unknown key in its file, but exits on an unknown flag (tests/systemd/test_isolated_copy.py).
+    if spec.from_file:
+        # On k3s and RKE2, `[etcd] binaries` may install or replace the program after the survey.
+        needed = list_settings_needed_by_copy("" if spec.inner else spec.version)
+        own = set_etcd_flags(own, {setting: None for setting in config.given if setting not in needed})
     container = rewrite.derive_isolated_container(
         own, name=name, data_host_path=data, wal_host_path=wal, labels={}, force=force, extra=extra
     )
@@ -106,7 +112,8 @@ def require_isolated_unit(spec: UnitSpec) -> None:
 
 def mask_unit_secrets(spec: UnitSpec) -> UnitSpec:
     """Mask possible secrets. The unit's text is dropped entirely, because it could contain anything."""
-    return replace(with_argv_and_env(spec, argv.mask_spec_secrets(unit_to_container_spec(spec))), settings="")
+    masked = with_argv_and_env(spec, argv.mask_spec_secrets(unit_to_container_spec(spec)))
+    return replace(masked, settings="", from_file=spec.from_file)
 
 
 def list_unit_secrets(spec: UnitSpec) -> tuple[str, ...]:

@@ -17,6 +17,7 @@ class UnitSpec:
     - `isolated`: it has a private network with only a loopback interface.
     - `unsettled`: it writes its own settings at start, so they are unknown and no definition can be derived from it.
     - `inner`: it is embedded in k3s or RKE2.
+    - `from_file`: its flags were converted from etcd's `--config-file`, so no etcd need ever have accepted them.
     - `run` and `role`: set if a run created it.
     """
 
@@ -36,6 +37,7 @@ class UnitSpec:
     settings: str = ""
     unsettled: bool = False
     inner: bool = False
+    from_file: bool = False
 
     @property
     def environment(self) -> Mapping[str, str]:

@@ -1,5 +1,6 @@
 """k3s and RKE2, whose etcd is their own, as stand-ins around a real one (`fleetrecover/lab/rancher.py`)."""
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -203,6 +204,28 @@ def test_two_lost_disks_of_three_are_recovered_and_undone(fleet: Fleet, own: str
     undone = tool.run("undo", done["run"], "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert start or kept == tree_hash(lab, leader, data(own))
+
+
+@pytest.mark.slow
+def test_a_copy_gets_the_quota_of_etcds_file_and_not_its_unknown_key(fleet: Fleet) -> None:
+    """etcd ignores an unknown key in its file, and exits on an unknown flag."""
+    lab, tool = fleet(3, "3.5.30", runtime="k3s")
+    quota = 8 * 2**30
+    settings = rf"key-of-a-later-release: true\nquota-backend-bytes: {quota}"
+    for host in lab.hosts:
+        lab.shell(host.name, f"sed -i '/^logger: zap$/a {settings}' /usr/local/bin/k3s; sync /usr/local/bin/k3s")
+    acknowledged, leader, _ = lose_two(lab, "k3s", start=True)
+    config = f"cat {SERVER}/db/etcd/config"
+    wait_until(lambda: "key-of-a-later-release" in lab.shell(leader, config), "k3s to write etcd's file")
+
+    done = tool.recover(lab.name).document
+
+    assert (done["outcome"], done["survivor"]["name"]) == ("recovered", leader)
+    starts = lab.shell(leader, "journalctl --sync; journalctl --all --output=cat | grep 'starting an etcd server'")
+    records = [json.loads(line) for line in starts.splitlines()]
+    copies = [record for record in records if done["run"] in record["data-dir"]]
+    assert {record["quota-backend-bytes"] for record in copies} == {quota}
+    assert_whole(lab, tool, acknowledged)
 
 
 @pytest.mark.slow
