@@ -69,10 +69,10 @@ def test_no_write_is_lost_by_a_signal_at_any_stage_or_after_the_last(fleet, prep
     lab, tool = fleet(3, "3.5.16")
     client, signalled = lab.client(timeout=3), []
     owed = lab.client().fill("/before/", 50)
-    saved(tool, "nightly")
     with Work(lab) as work:
         work.wait_for_writes()
         with work.losing_writes():
+            saved(tool, "nightly")
             words = (*prepare(lab, tool), "--yes", lab.name)
             before = 0 if prepare is prepare_recovery else lab.client().revision()
             code, screen = run_with_signal(tool, words, number, signalled)
