@@ -11,7 +11,7 @@ from fleetrecover.etcd.symptoms import REMOVED, RUN_ENDED, FlushTimes, parse_log
 from fleetrecover.model import Command
 from fleetrecover.shell.paths import LAST_CLEANED_RUN
 from fleetrecover.shell.symptoms import read_log_and_last_clean_time, read_notable_log_lines
-from fleetrecover.shell.syntax import quote
+from fleetrecover.shell.syntax import sh
 
 NOW = datetime(2026, 1, 2, 12, tzinfo=UTC).timestamp()
 START, SERVES = "I | etcdmain: etcd Version: 3.4.23", "I | embed: ready to serve client requests"
@@ -27,7 +27,7 @@ def json_line(age, fields):
 
 
 def read(*lines, **options):
-    script = read_notable_log_lines(Command("log", f"printf '%s\\n' {quote(chr(10).join(lines))}")).command.script
+    script = read_notable_log_lines(Command("log", sh(t"printf '%s\\n' {chr(10).join(lines)}"))).command.script
     sent = subprocess.run(["sh"], input=script, capture_output=True, text=True, check=True).stdout
     return parse_log_symptoms(sent, NOW, **options)
 
@@ -101,7 +101,7 @@ def test_only_the_stops_after_a_cleaned_run_count():
 
 
 def test_the_boot_takes_the_place_of_a_cleaned_runs_record():
-    script = read_log_and_last_clean_time(Command("log", "true")).command.script.replace(
+    script = read_log_and_last_clean_time(Command("log", sh(t"true"))).command.script.replace(
         LAST_CLEANED_RUN, "/no/such/file"
     )
     printed = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout
@@ -132,7 +132,9 @@ def test_warnings_are_distinct_and_name_no_key_and_do_not_push_out_events():
 
 
 def test_a_log_that_cannot_be_read_is_a_failure_and_not_an_empty_log():
-    script = read_notable_log_lines(Command("log", "echo 'driver does not support reading'; exit 1")).command.script
+    script = read_notable_log_lines(
+        Command("log", sh(t"echo 'driver does not support reading'; exit 1"))
+    ).command.script
     assert subprocess.run(["sh"], input=script, capture_output=True, text=True, check=False).returncode == 1
 
 
