@@ -23,7 +23,8 @@ def test_a_container_created_by_a_run_becomes_the_original_once_the_run_closes()
         ([], True),
     ):
         [found] = mark_permanent_containers([OURS], run_dirs)
-        assert (found.role is None, found.created_for_role, found.created_by_run) == (own, Role.JOINING, RUN)
+        assert (found.role is None) == own
+        assert (found.created_for_role, found.created_by_run) == (Role.JOINING, RUN)
         assert (node(1, containers=(found,)).original_container("etcd") == found) is own
 
 

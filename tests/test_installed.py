@@ -96,7 +96,8 @@ def test_the_debian_package_installs_and_runs_offline_in_a_clean_root(clean_root
     (clean_root / "etc/fleetrecover").mkdir(parents=True)
     (clean_root / "etc/fleetrecover/hosts.toml").write_text(INVENTORY)
     asked = inside("fleetrecover", "diagnose", "--json")
-    assert (asked.returncode, '"undetermined"' in asked.stdout) == (12, True), asked.stderr
+    assert asked.returncode == 12, asked.stderr
+    assert '"undetermined"' in asked.stdout, asked.stderr
     listed = inside("dpkg", "-L", "fleetrecover").stdout
     for path in (
         "man1/fleetrecover.1.gz",
@@ -135,7 +136,8 @@ def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
         done = subprocess.run(
             [venv / "bin" / program, *words], capture_output=True, text=True, env=clean, cwd=tmp_path, check=False
         )
-        assert (done.returncode, "Traceback" in done.stderr) == (code, False), done.stderr
+        assert done.returncode == code, done.stderr
+        assert "Traceback" not in done.stderr, done.stderr
         return done.stdout
 
     [example] = venv.glob("lib/*/site-packages/fleetrecover/hosts.example.toml")

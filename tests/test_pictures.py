@@ -17,7 +17,9 @@ def test_a_picture_shows_its_screen(name: str, ending: str) -> None:
     now = drawn(name, ending)
     assert (DRAWN / f"{name}{ending}.svg").read_text(encoding="utf-8") == now, "redraw it: python -m tests.pictures"
     text = "".join(ElementTree.fromstring(now).itertext())
-    assert ("node1" in text, "http://" in text, "https://" in text) == (True, False, False)
+    assert "node1" in text
+    assert "http://" not in text
+    assert "https://" not in text
 
 
 @pytest.mark.parametrize("ending", LANGUAGES)

@@ -34,7 +34,8 @@ def test_the_zipapp_runs_in_a_clean_home(tmp_path: Path) -> None:
     assert unpacked.stat().st_mode & 0o777 == 0o700
     (home / "hosts.toml").write_text('cluster = "p"\n[[hosts]]\nname = "a"\naddress = "127.0.0.1"\nport = 1\n')
     asked = run(archive, home, "diagnose", "--json")  # imports Paramiko and cryptography
-    assert (asked.returncode, '"undetermined"' in asked.stdout) == (12, True), asked.stderr
+    assert asked.returncode == 12, asked.stderr
+    assert '"undetermined"' in asked.stdout, asked.stderr
     assert run(archive, home, "--help").stdout.startswith("Usage: fleetrecover")
     assert run(archive, home, "--lang", "zh", "--help").stdout.startswith("用法：fleetrecover")
     with zipfile.ZipFile(archive) as packed:

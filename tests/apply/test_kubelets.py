@@ -107,7 +107,8 @@ def test_a_back_off_is_waited_out_unless_a_restart_ends_it(change, restarted):
     run = Run(n1=change | {"start": "waiting", "pod-containers": "exited-before\n"})
     with pytest.raises(WaitTimeout, match="the kubelet to start etcd"):
         run.start("n1", servers=())
-    assert (run.restarted, run.now > limits.KUBELET_BACK_OFF) == (restarted, not restarted)
+    assert run.restarted == restarted
+    assert (run.now > limits.KUBELET_BACK_OFF) == (not restarted)
 
 
 @pytest.mark.parametrize(

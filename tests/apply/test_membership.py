@@ -246,8 +246,10 @@ def test_a_joiner_gets_the_member_names_and_the_original_directory_owner_and_mod
     bench.driver.call_step_handler(replace(JOIN, owner=owner, mode=mode))
     scripts = {asked.name: asked.command.script for asked in bench.transport.asked}
     assert f"--initial-cluster=etcd-n2={URL[2]},n1={URL[1]}" in scripts["run etcd-join"]
-    assert ("owner=0:0\n" in scripts["data-dir"], "chmod 0700 /d" in scripts["data-dir"]) == (bool(owner), bool(mode))
-    assert ("chown" in scripts["data-dir"], "chmod" in scripts["data-dir"]) == (bool(owner), bool(mode))
+    assert ("owner=0:0\n" in scripts["data-dir"]) == bool(owner)
+    assert ("chmod 0700 /d" in scripts["data-dir"]) == bool(mode)
+    assert ("chown" in scripts["data-dir"]) == bool(owner)
+    assert ("chmod" in scripts["data-dir"]) == bool(mode)
 
 
 @pytest.mark.parametrize(

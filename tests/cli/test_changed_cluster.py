@@ -30,7 +30,5 @@ def test_two_members_start_during_the_prompt(verbose, monkeypatch, capsys):
         monkeypatch.setattr(settings, name, value)
     assert root.report_error(refusal.value) == 20
     screen = " ".join(capsys.readouterr().err.split())
-    assert ("It was quorum-lost, and is now degraded" in screen, "reviewed the plan: " in screen) == (
-        not verbose,
-        verbose,
-    )
+    assert ("It was quorum-lost, and is now degraded" in screen) == (not verbose)
+    assert ("reviewed the plan: " in screen) == verbose

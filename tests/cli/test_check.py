@@ -110,7 +110,8 @@ def test_a_duplicate_cluster_name_gets_its_own_error_row(tmp_path: Path) -> None
     for name in ("a", "b"):
         (tmp_path / f"{name}.toml").write_text(inventory("same"))
     first, second = check_clusters_in_directory(tmp_path, lambda _: transport())
-    assert (first.cluster, first.verdict != "") == ("same", True)
+    assert first.cluster == "same"
+    assert first.verdict != ""
     assert (second.cluster, second.exit_code, second.verdict) == ("b", 3, "")
     assert f"also used by {tmp_path / 'a.toml'}" in second.error
 

@@ -84,7 +84,8 @@ def test_any_command_that_is_refused_after_a_denial_starts_over_as_root(error, a
         patches=[(fleetrecover.flows.undelete.flow, "undelete_keys", undelete)],
         hosts={"n1": {"read": failed(1, error)}},
     )
-    assert (done.code, done.asked, "refused as root" in flat(done)) == (20, asked, bool(asked))
+    assert (done.code, done.asked) == (20, asked)
+    assert ("refused as root" in flat(done)) == bool(asked)
 
 
 def test_a_command_that_was_confirmed_does_not_start_over(tmp_path):

@@ -71,18 +71,22 @@ NOBODY = (away("etcd1"), away("etcd2"))
 )
 def test_recover_from_refuses_an_inventory_that_contradicts_what_was_typed(run: Any, words: str, said: str) -> None:
     code, _, err = run(*NOBODY, "recover", "--from", *words.split())
-    assert (code, said in " ".join(err.split()), "querying" in err) == (3, True, False)
+    assert code == 3
+    assert said in " ".join(err.split())
+    assert "querying" not in err
 
 
 def test_recover_from_uses_an_inventory_that_agrees_with_what_was_typed(run: Any) -> None:
     words = f"{getpass.getuser()}@10.0.0.1 --cluster prod --instance docker:etcd"
     code, _, err = run(*NOBODY, "recover", "--from", *words.split())
-    assert (code, "which lists" in " ".join(err.split())) == (12, True)
+    assert code == 12
+    assert "which lists" in " ".join(err.split())
 
 
 def test_a_host_in_place_of_a_saved_survey_leads_to_init(run: Any) -> None:
     code, _, err = run(*NOBODY, "diagnose", "--from", "pat@10.0.0.1")
-    assert (code, "fleetrecover init --from pat@10.0.0.1" in err) == (3, True)
+    assert code == 3
+    assert "fleetrecover init --from pat@10.0.0.1" in err
 
 
 def test_run_config_exits_12_for_an_unreachable_host(run: Any) -> None:
@@ -207,7 +211,9 @@ def test_a_run_id_with_an_out_of_range_date_does_not_prevent_a_new_run(name: str
 @pytest.mark.parametrize(("origin", "code"), [("10.0.0.2", 12), ("10.0.0.2:2222", 3), ("10.0.0.9", 3)])
 def test_recover_from_uses_an_inventory_that_lists_the_host_and_refuses_another(run, tmp_path, origin, code) -> None:
     ended, _, err = run(*NOBODY, "recover", "--from", origin)
-    assert (ended, "hosts.toml" in err, (tmp_path / "hosts.toml").read_text()) == (code, True, INVENTORY)
+    assert ended == code
+    assert "hosts.toml" in err
+    assert (tmp_path / "hosts.toml").read_text() == INVENTORY
 
 
 def test_a_key_without_from_is_a_usage_error(run: Any) -> None:
@@ -230,5 +236,6 @@ def test_an_undo_ends_with_what_the_cluster_needs_next(
     done = UndoReport(**{"run": "r1", "outcome": "undone", "nodes": ("etcd1",), "is_available": True, **result})
     monkeypatch.setattr("fleetrecover.flows.undo.flow.undo_run", lambda *_, **__: done)
     ended, out, _ = run(*NOBODY, "undo", "--last")
-    assert (ended, "Next:" in out) == (code, bool(step))
+    assert ended == code
+    assert ("Next:" in out) == bool(step)
     assert "r1" in out and step in out.partition("Next:")[2]

@@ -62,7 +62,9 @@ REFUSED = {
 def test_the_error_names_the_file_and_the_cause(run, name):
     command, text, cause = REFUSED[name]
     code, said = run(command, name, text)
-    assert (code, name in said, cause in said) == (3, True, True), said
+    assert code == 3, said
+    assert name in said, said
+    assert cause in said, said
 
 
 @pytest.mark.parametrize("command", [INVENTORY, INIT, PLAN, SURVEY])
@@ -70,7 +72,8 @@ def test_a_large_file_is_refused_with_the_limit(run, command):
     with Path("large.yml").open("wb") as file:
         file.truncate(bounds.SAVED_FILE + 1)
     code, said = run(command, "large.yml")
-    assert (code, "larger than the limit of" in said) == (3, True), said
+    assert code == 3, said
+    assert "larger than the limit of" in said, said
 
 
 def test_a_file_without_an_end_is_refused():
@@ -83,7 +86,8 @@ def test_variables_are_measured_before_ansible_reads_them(run, monkeypatch):
     Path("group_vars").mkdir()
     Path("group_vars/all.yml").write_text(ALIASES)
     code, said = run(INIT, "hosts.ini", "[etcd]\na\n")
-    assert (code, "all.yml, line" in said) == (3, True), said
+    assert code == 3, said
+    assert "all.yml, line" in said, said
 
 
 def test_a_deep_journal_is_refused(tmp_path):
@@ -107,7 +111,8 @@ def test_ordinary_aliases_work():
 @pytest.mark.parametrize(("name", "text"), [("C.YML", RKE), ("HOSTS.Yaml", "etcd: {hosts: {n1: }}")])
 def test_endings_in_any_case(run, name, text):
     code, said = run(INIT, name, text)
-    assert (code, 'name = "n1"' in said) == (0, True), said
+    assert code == 0, said
+    assert 'name = "n1"' in said, said
 
 
 def test_names_in_another_script_are_replaced_with_a_note(run):
@@ -133,14 +138,16 @@ def closed_directory(monkeypatch):
 @pytest.mark.usefixtures("closed_directory")
 def test_a_directory_that_may_not_be_entered(run, command):
     code, said = run(command, "closed/hosts.toml")
-    assert (code, "Permission denied" in said) == (3, True), said
+    assert code == 3, said
+    assert "Permission denied" in said, said
 
 
 @pytest.mark.usefixtures("closed_directory")
 def test_a_data_directory_that_may_not_be_entered_is_not_called_empty(run, tmp_path):
     (tmp_path / "closed/member/wal").mkdir(parents=True)
     code, said = run("inspect", "closed")
-    assert (code, "Permission denied" in said) == (3, True), said
+    assert code == 3, said
+    assert "Permission denied" in said, said
 
 
 @pytest.mark.usefixtures("closed_directory")

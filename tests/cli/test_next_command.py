@@ -122,14 +122,16 @@ def test_a_snapshot_of_another_cluster_is_refused(tmp_path):
     stranger = Member(0x99, "other", ("https://10.9.9.9:2380",), ())
     situation = replace(only_a_snapshot(), chosen=replace(CHOSEN, members=(stranger,)))
     done = type_on_terminal(situation, "recover", {}, tmp_path)
-    assert (done.code, done.asked, "--other-cluster" in done.text) == (20, (), True)
+    assert (done.code, done.asked) == (20, ())
+    assert "--other-cluster" in done.text
 
 
 def test_a_cluster_that_serves_is_never_restored_over(tmp_path):
     survey = two_sides(1).survey
     survey = with_node_facts(survey, "n1", log=None, log_problem=Problem("corrupt", "the WAL is damaged"))
     done = type_on_terminal(Situation(survey, catalogue=SNAPSHOTS), "recover", {}, tmp_path)
-    assert (done.code, done.asked, "--replace-living" in done.text) == (12, (), True)
+    assert (done.code, done.asked) == (12, ())
+    assert "--replace-living" in done.text
 
 
 def test_a_restore_is_not_begun_while_a_host_may_have_data(tmp_path):
@@ -164,7 +166,8 @@ def test_cancelling_the_plan_after_the_dead_hosts_of_a_lost_quorum_is_a_refusal(
 
 def test_two_sides_with_writes_are_refused(tmp_path):
     done = type_on_terminal(two_sides(1), "recover", {}, tmp_path)
-    assert (done.code, done.asked, "choose one side" in flat(done)) == (12, (), True)
+    assert (done.code, done.asked) == (12, ())
+    assert "choose one side" in flat(done)
 
 
 def test_the_other_side_is_not_kept_against_the_operators_choice(tmp_path):
@@ -186,7 +189,9 @@ def test_the_other_side_is_not_kept_against_the_operators_choice(tmp_path):
 def test_returned_writes_that_undelete_does_not_bring_back_are_refused_with_their_cost(more, cost, tmp_path):
     patches = listing(replace(LOST, **more))
     done = type_on_terminal(returned(), "recover", {}, tmp_path, patches=patches)
-    assert (done.code, done.asked, cost in flat(done), "Continuing" in done.text) == (12, (), True, False)
+    assert (done.code, done.asked) == (12, ())
+    assert cost in flat(done)
+    assert "Continuing" not in done.text
     chosen = type_on_terminal(returned(), commands_in(done.text)[-1][13:], {}, tmp_path, patches=patches)
     assert "Data loss: yes" in flat(chosen) and cost in flat(chosen)
 
@@ -336,7 +341,9 @@ def test_a_disconnected_voter_without_a_host_is_asked_about_before_the_plan(tmp_
 def test_without_a_terminal_such_a_voter_gets_no_plan_but_the_command(tmp_path):
     situation = replaced_at_another_address(client="refused", peer="refused")
     done = type_on_terminal(situation, "recover --yes fake", {}, tmp_path, has_terminal=False)
-    assert (done.code, "Plan " in done.text, "lost (10.9.0.3)" in flat(done)) == (10, False, True)
+    assert done.code == 10
+    assert "Plan " not in done.text
+    assert "lost (10.9.0.3)" in flat(done)
     assert commands_in(done.text)[-1] == "fleetrecover recover --dead lost"
 
 

@@ -65,7 +65,8 @@ def test_a_slip_is_named_and_the_question_comes_again(answering):
 )
 def test_yes_is_never_the_answer_and_the_third_slip_ends_it(answering, objection):
     is_yes, said = answering(objection, "yes\n", "y\n", "yes\n")
-    assert (is_yes, len(said), "Enter" in said[-1]) == (False, 3, False)
+    assert (is_yes, len(said)) == (False, 3)
+    assert "Enter" not in said[-1]
 
 
 @pytest.mark.parametrize("keys", ["\n", "no\n", "\x04"])

@@ -51,7 +51,9 @@ def test_a_healthy_cluster_gets_one_line_unless_a_host_is_only_a_comment(comment
     path.write_text(render_inventory_toml(Draft("fake", (HostRow("n1", "10.0.0.1"),), candidates=commented), path))
     said = say(Situation(replace(seen, fleet=replace(seen.fleet, source=path))), ["recover"])
     __, verdict, *rest = said.text.splitlines()
-    assert (said.code, "healthy" in verdict, bool(rest)) == (0, True, bool(commented))
+    assert said.code == 0
+    assert "healthy" in verdict
+    assert bool(rest) == bool(commented)
     assert ("n4 (10.0.0.4)" in said.text) is bool(commented)
 
 
@@ -179,7 +181,8 @@ def test_rke_up_is_named_for_new_addresses_only_while_a_quorum_serves_at_the_old
     for name in moved:
         seen = with_node(seen, name, lost_addresses=("10.9.0.1",))
     advice = new_address_advice(seen)
-    assert ("snapshot-restore" in advice, "`rke up`" in advice) == (is_restored, not is_restored)
+    assert ("snapshot-restore" in advice) == is_restored
+    assert ("`rke up`" in advice) == (not is_restored)
 
 
 def test_a_plan_that_is_not_saved_promises_no_undo_under_its_id():

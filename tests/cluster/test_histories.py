@@ -575,5 +575,6 @@ def test_a_side_that_began_empty_after_the_other_is_not_recommended_by_its_revis
     more = node(1, written(1, 61), db=database(62, applied=64), containers=DOWN, made=created[0])
     fewer = node(3, written(3, 55, term=3), db=database(56, applied=58), containers=DOWN, made=created[1])
     found = diverged_histories_finding(survey(more, fewer), [History((more,)), History((fewer,))])
-    assert ("ahead: etcd1" in found.message, "(ahead)" in found.advice) == (is_ranked, is_ranked)
+    assert ("ahead: etcd1" in found.message) == is_ranked
+    assert ("(ahead)" in found.advice) == is_ranked
     assert (found.advice.index("--survivor etcd1") < found.advice.index("--survivor etcd3")) is is_ranked

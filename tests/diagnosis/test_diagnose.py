@@ -90,7 +90,8 @@ class TestReportedLeader:
         without_status = [replace(mute(n), status_problem=Problem("command", error)) for n in (1, 2, 3)]
         assert may_be_electing(survey(*without_status)) is (code == "slow")
         for cause in (found.cause, diagnose(survey(*without_status), RecoverOptions()).cause):
-            assert (" stop " in cause.advice, "ETCDCTL_USER" in cause.advice) == (code == "slow", code != "slow")
+            assert (" stop " in cause.advice) == (code == "slow")
+            assert ("ETCDCTL_USER" in cause.advice) == (code != "slow")
 
     def test_the_error_of_the_failed_read_is_quoted(self) -> None:
         said = self.follower()

@@ -126,7 +126,9 @@ def test_the_first_step_for_moved_hosts_ends_with_the_others(moved):
     ending = missing_hosts_advice(first, last, missing=list(unable), unable=unable, second_cluster=list(unable)).text
     steps = ("snapshot save", "cluster.yml", "rke etcd snapshot-restore", "fleetrecover verify")
     assert all(step in ending for step in steps) is moved
-    assert ("firewall" in ending, "rebuild" in ending, "--survivor" in ending) == (not moved, not moved, False)
+    assert ("firewall" in ending) == (not moved)
+    assert ("rebuild" in ending) == (not moved)
+    assert "--survivor" not in ending
 
 
 def test_no_firewall_is_blamed_for_hosts_that_have_lost_the_address_that_etcd_listens_on():

@@ -30,7 +30,9 @@ def test_a_plain_start_names_its_condition_and_the_members_that_were_not_read():
     found = diagnose(survey, WITHOUT_N3)
     result, unread = describe_data_loss(survey, found)
     assert found.remedy is Remedy.START
-    assert (result.startswith("none"), CONDITION in result, "n3" in unread) == (True, True, True)
+    assert result.startswith("none") is True
+    assert CONDITION in result
+    assert "n3" in unread
 
 
 @pytest.mark.parametrize("survivor", [None, "n1"])
@@ -41,7 +43,8 @@ def test_removed_members_are_rebuilt_with_a_raised_revision(facts, named, surviv
     survey, options = two_of_three(**facts), replace(WITHOUT_N3, survivor=survivor, journaled_revision=10**13)
     found, plan = diagnose(survey, options), plan_for_survey(survey, options)
     assert (found.remedy, found.choice.proof) == (Remedy.RESET, ProofKind.BEST)
-    assert (plan.revision.action, plan.revision.bump > 10**13) == (RevisionAction.RAISE, True)
+    assert plan.revision.action == RevisionAction.RAISE
+    assert plan.revision.bump > 10**13
     result, reason, *__ = describe_data_loss(survey, found)
     assert result.startswith("possible") and named in reason
 

@@ -126,7 +126,8 @@ def test_commands_work_with_the_etcd_password_and_refuse_a_wrong_one(fleet, monk
     assert "ETCDCTL_USER" in tool.run("check", "--json").out
     monkeypatch.setenv("ETCDCTL_USER", "root:mistyped")
     wrong = tool.run("verify")
-    assert (wrong.code, "rejected the password" in wrong.err) == (3, True), wrong.err
+    assert wrong.code == 3, wrong.err
+    assert "rejected the password" in wrong.err, wrong.err
     monkeypatch.setenv("ETCDCTL_USER", f"root:{PASSWORD}")
     saved(tool, "snap")
 
@@ -136,7 +137,8 @@ def test_commands_work_with_the_etcd_password_and_refuse_a_wrong_one(fleet, monk
     monkeypatch.delenv("ETCDCTL_USER")
     for words in (("recover",), ("snapshot", "restore", "snap")):
         refused = tool.run(*words, "--yes", lab.name)
-        assert (refused.code in (12, 20), "ETCDCTL_USER" in refused.err) == (True, True), refused.err
+        assert refused.code in (12, 20), refused.err
+        assert "ETCDCTL_USER" in refused.err, refused.err
     monkeypatch.setenv("ETCDCTL_USER", f"root:{PASSWORD}")
     assert tool.recover(lab.name, "--method", method).document["hash_equal"] is True
     assert_intact(lab, keys)
@@ -170,7 +172,8 @@ def test_the_schedule_logs_in_and_a_wrong_password_only_delays_a_recovery(fleet,
     lose_two(lab)
     monkeypatch.setenv("ETCDCTL_USER", "root:mistyped")
     stopped = tool.run("recover", "--yes", lab.name)
-    assert (stopped.code, "rejected the password" in stopped.err) == (21, True), stopped.err
+    assert stopped.code == 21, stopped.err
+    assert "rejected the password" in stopped.err, stopped.err
     monkeypatch.setenv("ETCDCTL_USER", f"root:{PASSWORD}")
     tool.recover(lab.name)
     assert_intact(lab, keys)
@@ -183,7 +186,9 @@ def test_on_a_terminal_each_command_asks_once_for_the_password(fleet, tmp_path, 
     keys = enable(lab)
     lab.wipe("etcd3")
     refused = tool.run("recover", "--yes", lab.name)
-    assert (refused.code in (12, 20), "ETCDCTL_USER" in refused.err, " stop " in refused.err) == (True, True, False)
+    assert refused.code in (12, 20)
+    assert "ETCDCTL_USER" in refused.err
+    assert " stop " not in refused.err
     answers = {"Password of etcd user root: ": f"{PASSWORD}\n", "to continue: ": f"{lab.name}\n"}
     for words in (("recover", "--trace", "trace"), ("clean", "--finished")):
         done = on_terminal(tool.argv(*words), answers, env=tool.environment, cwd=tmp_path)

@@ -78,7 +78,8 @@ def test_list_check_and_prune_see_the_bucket_and_report_a_wrong_key(fleet, serve
 
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "mistyped")
     failed = tool.run("snapshot", "save", "third", "--json")
-    assert (failed.code, "AWS_SECRET_ACCESS_KEY" in failed.out) == (21, True)
+    assert failed.code == 21
+    assert "AWS_SECRET_ACCESS_KEY" in failed.out
     assert lab.shell("etcd1", "ls /opt/rke/etcd-snapshots").split() == ["third.zip"]
     assert tool.run("snapshot", "list").code == 3
     assert "the secret key is wrong" in tool.run("check", "--json").out

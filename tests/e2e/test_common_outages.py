@@ -403,7 +403,8 @@ def test_expired_kubeadm_certificates_are_diagnosed(newcomer, seconds):
 def test_a_non_root_login_needs_no_option(newcomer):
     lab, operator = newcomer(1, "3.5.16")
     written = operator.type(f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod")
-    assert (written.code, "Commands will use sudo" in written.text) == (0, True)
+    assert written.code == 0
+    assert "Commands will use sudo" in written.text
     assert "Cluster prod: healthy" in operator.follow(written).headline
 
 

@@ -128,7 +128,8 @@ def test_too_little_space_is_refused_and_a_work_dir_solves_it(fleet: Fleet) -> N
     assert "MB are free there" in refused.err
     assert "--work-dir DIR" in refused.err
     wrong = tool.run("recover", "--yes", lab.name, "--work-dir", "/tmp")
-    assert (wrong.code, "everybody may write there" in wrong.err) == (20, True), wrong.err
+    assert wrong.code == 20, wrong.err
+    assert "everybody may write there" in wrong.err, wrong.err
     assert tool.run("recover", "--work-dir", "relative").code == 2
     assert "fleetrecover" not in lab.shell("etcd1", "ls -a /var/lib")
     with spare_filesystem(lab, "etcd1"):

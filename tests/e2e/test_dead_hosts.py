@@ -95,7 +95,8 @@ def test_a_host_whose_etcd_answers_the_other_nodes_cannot_be_declared_dead(fleet
     try:
         lab.shell("etcd3", "iptables -I INPUT -p tcp --dport 22 -j DROP")
         refused = tool.run("recover", "--dead", "etcd3", "--yes", lab.name)
-        assert (refused.code, "its etcd answers" in refused.err) == (20, True), refused.err
+        assert refused.code == 20, refused.err
+        assert "its etcd answers" in refused.err, refused.err
     finally:
         lab.power_off("etcd3")
 

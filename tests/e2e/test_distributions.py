@@ -139,7 +139,8 @@ def test_a_first_server_that_founded_another_cluster_rejoins_the_survivors(fleet
     lab.wipe("etcd1")
     lab.shell("etcd1", "systemctl start k3s")
     refused = tool.run("recover", "--yes", lab.name)
-    assert (refused.code, "no side is ahead" in refused.err) == (12, False), refused.err
+    assert refused.code == 12, refused.err
+    assert "no side is ahead" not in refused.err, refused.err
     done = tool.recover(lab.name, "--survivor", "etcd2").document
     assert lab.shell("etcd1", f"cat {SERVER}/db/etcd.fleetrecover/{done['run']}/server-files/token") == "refounded\n"
     assert_ready(lab, tool, written)
@@ -152,7 +153,8 @@ def test_a_single_server_that_hangs_is_fenced_and_gets_the_bastions_programs(fle
     await_hang(lab, "etcd1")
     for wrong, said in ((tool, "are missing on etcd1"), (with_binaries(tool, release("3.7.1")), "etcd 3.7.1, not 3.6")):
         refused = wrong.run("recover", "--yes", lab.name)
-        assert (refused.code, said in refused.err) == (20, True), refused.err
+        assert refused.code == 20, refused.err
+        assert said in refused.err, refused.err
     tool = with_binaries(tool, release("3.6.14"))
     assert tool.recover(lab.name).document["outcome"] == "recovered"
     assert_ready(lab, tool, written)

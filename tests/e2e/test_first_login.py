@@ -162,7 +162,8 @@ def test_only_the_names_of_all_silent_hosts_declare_them_dead_and_the_inventory_
         unasked = workstation.type(f"{line} {option}")
         assert (unasked.code, unasked.asked) == (12, (LOGIN,))
     other = workstation.type("fleetrecover recover --from ops@127.0.0.1")
-    assert (other.code, other.asked, "hosts.toml already exists" in other.text) == (3, (), True)
+    assert (other.code, other.asked) == (3, ())
+    assert "hosts.toml already exists" in other.text
     assert state_of(lab, "etcd1") == before
 
     workstation.dead = "node3 node2"
@@ -226,7 +227,9 @@ def test_an_account_that_sudo_refuses_is_told_what_it_may_not_use(newcomer):
     lab, operator = newcomer(1)
     refused = operator.type(f"fleetrecover init --from nosudo@{lab.hosts[0].address}")
     said = " ".join(refused.text.split())
-    assert (refused.code, "may not use `docker`" in said, "sudo failed" in said) == (3, True, True)
+    assert refused.code == 3
+    assert "may not use `docker`" in said
+    assert "sudo failed" in said
     assert not (operator.home / "hosts.toml").exists()
 
 

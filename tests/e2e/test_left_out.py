@@ -82,7 +82,8 @@ def test_missing_programs_are_named_before_anything_is_stopped(fleet):
     before = [state_of(lab, host.name) for host in lab.hosts]
     with broken(lab, "etcd1", "diff", fails=False):
         refused = tool.run("recover", "--yes", lab.name)
-    assert (refused.code, "diff" in refused.err) == (20, True)
+    assert refused.code == 20
+    assert "diff" in refused.err
     with broken(lab, "etcd3", "mv", fails=False):  # without it, nothing can be recorded or fenced there
         refused = tool.run("recover", "--yes", lab.name)
         assert refused.code == 20
@@ -302,7 +303,8 @@ def test_members_that_run_without_a_leader_are_not_started_and_the_printed_comma
         lab.shell(host.name, "iptables -A INPUT ! -i lo -p tcp --dport 2380 --tcp-flags PSH PSH -j DROP")
         lab.shell(host.name, "docker restart -t 1 etcd")
     refused = tool.run("recover", "--yes", lab.name)
-    assert (refused.code, "already runs" in refused.err) == (20, True)
+    assert refused.code == 20
+    assert "already runs" in refused.err
     type_lines(refused.error)
     rebuilt = run_first(tool, refused.error, "--yes", lab.name)
     assert rebuilt.code == 10

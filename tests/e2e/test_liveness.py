@@ -62,7 +62,8 @@ def test_a_refusal_from_the_hosts_own_address_outweighs_a_node_that_is_cut_off(c
         lab.shell(host, 'kill "$(cat /run/sshd.pid)"')
     with refused_unchanged(lab):
         ran = tool.run("recover", *DEAD, "--yes", lab.name)
-    assert (ran.code, "connection refused" in ran.err) == (20, True), ran.err
+    assert ran.code == 20, ran.err
+    assert "connection refused" in ran.err, ran.err
 
 
 def test_a_host_that_only_a_node_reaches_is_alive_and_the_printed_jump_host_works(cluster, tmp_path):
@@ -72,7 +73,8 @@ def test_a_host_that_only_a_node_reaches_is_alive_and_the_printed_jump_host_work
     firewall(lab, "-I", f"-s {lab.state.gateway} -p tcp --dport 22 -j DROP")
     with refused_unchanged(lab):
         ran = tool.run("recover", *DEAD, "--yes", lab.name)
-    assert (ran.code, "its SSH port answers etcd1" in ran.err) == (20, True), ran.err
+    assert ran.code == 20, ran.err
+    assert "its SSH port answers etcd1" in ran.err, ran.err
 
     setting = re.search(r'gateway = "\S+"', ran.err)[0]
     text = re.sub(r'(name = "etcd[23]")', rf"\1\n{setting}", lab.inventory.read_text())
@@ -85,7 +87,8 @@ def test_from_records_its_host_as_the_jump_host_of_those_that_only_it_reaches(ne
     firewall(lab, "-I", f"-s {lab.state.gateway} -p tcp --dport 22 -j DROP")
     login = f"root@{lab.host('etcd1').address}"
     screen = operator.type(f"fleetrecover recover --from {login}")
-    assert (screen.code, "the cluster is healthy" in screen.text) == (0, True)
+    assert screen.code == 0
+    assert "the cluster is healthy" in screen.text
     hosts = tomllib.loads((operator.home / "hosts.toml").read_text())["hosts"]
     assert [host.get("gateway") for host in hosts] == [None, login, login]
 
@@ -108,7 +111,9 @@ def test_a_member_outside_the_inventory_whose_etcd_answers_is_alive_and_the_prin
     with refused_unchanged(lab):
         blocked = tool.run("recover", "--yes", lab.name)
         refused = tool.run("recover", "--dead", "etcd-node2,etcd-node3", "--yes", lab.name)
-    assert (blocked.code, "--dead" in blocked.err, refused.code) == (12, False, 20), blocked.err + refused.err
+    assert blocked.code == 12, blocked.err + refused.err
+    assert "--dead" not in blocked.err, blocked.err + refused.err
+    assert refused.code == 20, blocked.err + refused.err
 
     entries = "\n".join(re.findall(r'(?m)^ *(\[\[hosts]]|\w+ = ".*")$', blocked.err))
     assert edited(tool, tmp_path, f"{only_etcd1(lab)}\n{entries}\n").recover(lab.name).code == 0
@@ -182,5 +187,6 @@ def test_the_nodes_are_asked_again_before_the_first_start(cluster):
     reopen()
     running.send_signal(signal.SIGCONT)
     said = " ".join(running.communicate(timeout=600)[1].split())
-    assert (running.returncode, "it was declared dead, but responds now" in said) == (21, True), said
+    assert running.returncode == 21, said
+    assert "it was declared dead, but responds now" in said, said
     assert "etcd" not in lab.shell("etcd1", "docker ps --format '{{.Names}}'").split()

@@ -92,7 +92,9 @@ def test_recovery_works_with_a_different_login_shell_on_each_host(fleet: Fleet, 
     make_odd(lab)
     begun = time.monotonic()
     said = subprocess.run(lab.ssh_argv("etcd4", "true"), capture_output=True, check=False)
-    assert (said.returncode, b"Welcome to" in said.stdout, b"91 %" in said.stderr) == (0, True, True)
+    assert said.returncode == 0
+    assert b"Welcome to" in said.stdout
+    assert b"91 %" in said.stderr
     assert time.monotonic() - begun >= 2
     assert b"fish" in subprocess.run(lab.ssh_argv("etcd1", "status fish-path"), capture_output=True, check=False).stdout
     assert subprocess.run(lab.ssh_argv("etcd2", "echo $tcsh"), capture_output=True, check=False).stdout.strip()

@@ -54,7 +54,8 @@ def test_a_packaged_etcd_that_has_taken_a_write_is_a_cluster_of_its_own(unconfig
     lab, tool, __ = unconfigured
     lab.shell("etcd3", "etcdctl put /own write")
     blocked = tool.run("recover", "--yes", lab.name)
-    assert (blocked.code, "/etc/default/etcd" in blocked.err) == (12, False), blocked.err
+    assert blocked.code == 12, blocked.err
+    assert "/etc/default/etcd" not in blocked.err, blocked.err
 
 
 def test_a_new_machine_with_debians_package_is_told_which_file_to_fill_in(unconfigured):

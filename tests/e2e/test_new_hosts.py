@@ -33,7 +33,9 @@ def test_a_scheduled_snapshot_recreates_the_same_containers(fleet, tmp_path):
     for host in lab.hosts:
         lab.shell(host.name, "mv /etc/kubernetes/ssl /root/ssl")
     refused = tool.run("snapshot", "restore", str(file), "--yes", lab.name, "--json")
-    assert (refused.code, "etcd3 lacks" in refused.out, key in refused.out) == (20, True, True), refused.err
+    assert refused.code == 20, refused.err
+    assert "etcd3 lacks" in refused.out, refused.err
+    assert key in refused.out, refused.err
     assert lab.shell("etcd1", "ls -d /var/lib/etcd* 2>/dev/null || true") == ""
     for host in lab.hosts:
         lab.shell(host.name, "mv /root/ssl /etc/kubernetes/ssl")

@@ -60,7 +60,9 @@ def test_a_lost_voter_without_a_host_is_named_by_its_address_before_its_replacem
     tool.inventory.write_text(lab.inventory.read_text().replace('"etcd3"', '"replacement"'))
     try:
         unattended = tool.run("recover", "--yes", lab.name)
-        assert (unattended.code, "Plan " in unattended.err, lost in unattended.err) == (10, False, True), unattended.err
+        assert unattended.code == 10, unattended.err
+        assert "Plan " not in unattended.err, unattended.err
+        assert lost in unattended.err, unattended.err
         assert commands_in(unattended.err)[-1].startswith("fleetrecover recover --dead ")
         done = recover(lab, tool, dead=lost)
     finally:
@@ -96,7 +98,8 @@ def test_a_side_is_given_up_only_while_it_has_no_write(fleet):
             return f"{lab.name}\n"
 
         late = on_terminal(tool.argv("recover"), {CONFIRM: write_and_confirm}, env=tool.environment, cwd=ROOT)
-        assert (late.code, "changed while you reviewed" in late.text) == (20, True)
+        assert late.code == 20
+        assert "changed while you reviewed" in late.text
         assert witness.acknowledged <= witness.members()["etcd2"]
         refused = witness.attend(tool, "recover")
         assert (refused.code, refused.asked) == (12, ())
@@ -118,7 +121,8 @@ def test_a_write_just_before_the_fence_of_an_empty_side_stops_the_run(fleet):
             return run_command_line(["recover"])
 
     stopped = on_terminal(command, {CONFIRM: f"{lab.name}\n"}, env=tool.environment, cwd=ROOT)
-    assert (stopped.code, "a client wrote to" in stopped.text) == (21, True)
+    assert stopped.code == 21
+    assert "a client wrote to" in stopped.text
     assert "fleetrecover recover --survivor etcd2" in commands_in(tool.run("diagnose").out)
     assert tool.recover(lab.name, "--survivor", "etcd2").code == 0
     assert lab.client().get("/last", "etcd2") == "moment"
@@ -177,7 +181,8 @@ def test_returned_updates_and_deletions_are_given_up_only_by_the_operator(fleet)
         assert (refused.code, refused.asked, tree_hash(lab, "etcd2", "/var/lib/etcd")) == (12, (), before)
 
         chosen = witness.attend(tool, *commands_in(refused.text)[-1].split()[1:])
-        assert (chosen.code, "Data loss:  yes" in chosen.text) == (0, True)
+        assert chosen.code == 0
+        assert "Data loss:  yes" in chosen.text
         # The cluster served before that run, and the old members' data would stop it.
         assert witness.attend(tool, "undo", "--last").code == 20
         witness.wait_for_members("etcd1", *OTHERS)

@@ -54,12 +54,14 @@ def test_the_only_etcd_left_is_not_taken_for_a_cluster_whose_containers_are_all_
             lab.remove_etcd(host.name)
         before = bystander.settled_state()
         refused = tool.run("recover", "--yes", lab.name)
-        assert (refused.code, 'Otherwise set container = "etcd" there' in " ".join(refused.err.split())) == (12, True)
+        assert refused.code == 12
+        assert 'Otherwise set container = "etcd" there' in " ".join(refused.err.split())
 
         pinned = replace(tool, inventory=tmp_path / "pinned.toml")
         pinned.inventory.write_text(lab.inventory.read_text().replace("[[hosts]]", '[[hosts]]\ncontainer = "etcd"'))
         diagnosed = pinned.run("diagnose")
-        assert (diagnosed.code, bystander.name in diagnosed.out) == (11, False), diagnosed.out
+        assert diagnosed.code == 11, diagnosed.out
+        assert bystander.name not in diagnosed.out, diagnosed.out
         assert bystander.state() == before
 
 
@@ -71,7 +73,8 @@ def test_the_only_etcd_left_is_neither_healthy_nor_saved_once_our_data_is_gone_t
             lab.remove_etcd(host.name)
             lab.wipe(host.name)
         diagnosed = tool.run("diagnose")
-        assert (diagnosed.code, 'set container = "etcd"' in " ".join(diagnosed.out.split())) == (12, True)
+        assert diagnosed.code == 12
+        assert 'set container = "etcd"' in " ".join(diagnosed.out.split())
         assert tool.run("snapshot", "save", "nightly").code != 0
 
 
@@ -82,7 +85,8 @@ def test_an_inventory_whose_containers_are_all_gone_does_not_lead_to_the_default
     tool.inventory.write_text(lab.inventory.read_text().replace("[[hosts]]", '[[hosts]]\ncontainer = "etcd7"'))
     before = [state_of(lab, host.name) for host in lab.hosts]
     refused = tool.run("recover", "--yes", lab.name)
-    assert (refused.code, "create etcd7 again" in " ".join(refused.err.split())) == (12, True), refused.err
+    assert refused.code == 12, refused.err
+    assert "create etcd7 again" in " ".join(refused.err.split()), refused.err
     assert [state_of(lab, host.name) for host in lab.hosts] == before
 
 
@@ -146,7 +150,8 @@ def test_a_peer_port_that_cannot_be_identified_blocks_until_the_printed_rule_hid
     lab, tool, written = outsider
     lab.shell("etcd2", _STRANGER.format(port=2380))
     refused = tool.run("recover", "--dead", "etcd-node2", "--yes", lab.name)
-    assert (refused.code, "whose etcd answers" in refused.err) == (20, False), refused.err
+    assert refused.code == 20, refused.err
+    assert "whose etcd answers" not in refused.err, refused.err
     type_lines(refused.error)
     assert tool.recover(lab.name, "--dead", "etcd-node2").code == 0
     assert lab.client().verify(written, "etcd1").is_intact

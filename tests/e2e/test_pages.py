@@ -139,14 +139,16 @@ def test_the_playbook_tells_a_recovery_from_a_refusal_and_from_nothing_to_do(fle
     lab.wipe("etcd2")
     lab.power_off("etcd3")
     changed, failed, output = play()
-    assert (changed, failed, '"rc": 12' in output) == (0, 1, True), output
+    assert (changed, failed) == (0, 1), output
+    assert '"rc": 12' in output, output
 
     # Both of these exit with 10.
     changed, failed, output = play("--dead etcd3")
     assert (changed, failed, lab.client().count("/k/")) == (1, 0, 20), output
     assert '"result.next_steps": [' in output, output
     changed, failed, output = play("--dead etcd3")
-    assert (changed, failed, '"rc": 10' in output) == (0, 1, True), output
+    assert (changed, failed) == (0, 1), output
+    assert '"rc": 10' in output, output
 
 
 def wording(text: str) -> str:

@@ -106,7 +106,8 @@ def test_a_missing_container_is_rebuilt_from_another_hosts(fleet: Fleet) -> None
     lab.wipe("etcd3")
     assert tool.recover(lab.name).document["outcome"] == "recovered"
     said = tool.run("diagnose")
-    assert (said.code, "no etcd container" in said.out) == (0, False), said.out
+    assert said.code == 0, said.out
+    assert "no etcd container" not in said.out, said.out
 
 
 def test_podman_meets_the_runtime_contract(fleet: Fleet) -> None:

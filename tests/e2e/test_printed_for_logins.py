@@ -203,7 +203,8 @@ def test_a_sudo_that_hangs_is_timed(workstation):
         with changed(lab, hold, "kill $(cat /run/hang.pid)"):
             [timed] = workstation.advised("time sudo ")
         done = type_on(lab, "etcd1", timed)
-    assert (done.code, "real" in done.text) == (0, True)
+    assert done.code == 0
+    assert "real" in done.text
 
 
 @types("ssh {}-G {}")

@@ -103,7 +103,8 @@ def test_new_machines_with_certificates_are_handed_over_before_or_after_our_own_
     lab.write("etcd1", f"{SNAPSHOTS}/nightly", snapshot, "600")
     # A snapshot of other addresses is restored only if a host has it.
     handed_over = on_terminal(tool.argv("recover"), {}, env=tool.environment, cwd=desk)
-    assert (handed_over.code, "rke etcd snapshot-restore" in handed_over.text) == (20, True), handed_over.text
+    assert handed_over.code == 20, handed_over.text
+    assert "rke etcd snapshot-restore" in handed_over.text, handed_over.text
     assert [path for host in lab.hosts for path in host.path("/var/lib").glob("etcd*/*")] == []
 
     restored = tool.run(*shlex.split(commands_in(handed_over.text)[-1])[1:], "--yes", lab.name, cwd=desk)

@@ -126,11 +126,11 @@ def test_clean_refuses_to_remove_writes_that_restores_rolled_back(fleet: Fleet) 
     saved(tool, "two")
     second = restored(tool, lab, "two", "--replace-living")["run"]
     refused = tool.run("clean", first, "--yes", lab.name)
-    assert (refused.code, "5 revisions ahead" in " ".join(refused.err.split())) == (20, True), refused.err
+    assert refused.code == 20, refused.err
+    assert "5 revisions ahead" in " ".join(refused.err.split()), refused.err
     early = tool.run("clean", second, "--yes", lab.name)
-    assert (early.code, f"fleetrecover clean {first}" in early.err) == (20, True), (
-        "without it nobody could tell any more"
-    )
+    assert early.code == 20, "without it nobody could tell any more"
+    assert f"fleetrecover clean {first}" in early.err, "without it nobody could tell any more"
     assert tool.run("clean", first, "--yes", lab.name, "--accept-loss", "5").code == 0
     assert tool.run("clean", second, "--yes", lab.name).code == 0, "all that it keeps is in what serves"
 

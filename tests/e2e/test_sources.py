@@ -48,9 +48,11 @@ def test_a_file_gives_the_hosts_and_they_tell_the_sudo_and_the_runtime(newcomer)
     file.write_text(f"[etcd_cluster]\n{hosts}[all:vars]\nansible_user=nobody\n")
     line = "fleetrecover recover --from inventory --cluster prod --dead etcd1,etcd2"
     refused = operator.type(line)
-    assert (refused.code, "--group" in refused.text) == (3, True)
+    assert refused.code == 3
+    assert "--group" in refused.text
     refused = operator.type(f"{line} --group etcd_cluster")
-    assert (refused.code, "ansible_user" in refused.text) == (12, True)
+    assert refused.code == 12
+    assert "ansible_user" in refused.text
     file.write_text(file.read_text().replace("nobody", ACCOUNT))
     assert operator.type(f"{line} --group etcd_cluster").code == 10
     written = tomllib.loads((operator.home / "hosts.toml").read_text())
@@ -65,7 +67,8 @@ def test_another_etcd_beside_a_healthy_one_is_named_and_its_command_starts_it(ne
     await_wal(lab, "/srv/shop")
     lab.shell("etcd1", "docker stop shop")
     screen = first_command(operator)
-    assert (screen.code, "container shop (exited)" in screen.text) == (0, True)
+    assert screen.code == 0
+    assert "container shop (exited)" in screen.text
     [line] = [each for each in commands_in(screen.text) if "--instance" in each]
     assert operator.type(f"{line} --cluster prod").code == 0
     assert lab.shell("etcd1", "docker inspect -f '{{.State.Status}}' shop etcd").split() == ["running", "running"]
@@ -114,7 +117,8 @@ def test_several_members_on_one_host_are_refused_and_the_printed_command_starts_
         await_wal(lab, f"/srv/{name}")
     lab.shell("etcd1", "docker stop -t 1 store-a store-b")
     screen = first_command(operator)
-    assert (screen.code, "container store-a, container store-b" in screen.text) == (3, True)
+    assert screen.code == 3
+    assert "container store-a, container store-b" in screen.text
     assert not (operator.home / "hosts.toml").exists()
     operator.follow(screen)
     assert lab.shell("etcd1", "docker inspect -f '{{.State.Status}}' store-a store-b").split() == ["running", "running"]
@@ -230,9 +234,11 @@ def test_a_snapshot_alone_is_enough(newcomer, files_with_state, source):
     [line] = first_command(operator).commands
     restored = operator.type(f"{line} --yes prod")
     if files_with_state is in_a_bundle:
-        assert (restored.code, "--image IMAGE" in restored.text) == (20, True)
+        assert restored.code == 20
+        assert "--image IMAGE" in restored.text
         restored = operator.type(f"{line} --yes prod --image {rke.rke_etcd_image_name(lab.state.etcd)}")
-    assert (restored.code, source in " ".join(restored.text.split())) == (0, True)
+    assert restored.code == 0
+    assert source in " ".join(restored.text.split())
     assert_served(lab, keys)
     assert all("kube-ca-key" not in lab.shell(host.name, f"ls {rke.SSL}") for host in lab.hosts)
     assert "Kubernetes is not running" in restored.text and "rke up" in quoted(restored.text)

@@ -50,5 +50,6 @@ def test_a_member_that_hangs_is_restarted_in_the_first_run(fleet, runtime):
         lab.shell("etcd2", "kill -STOP $(pgrep -x etcd)")
         witness.wait_for_writes()
         ran = witness.run(tool, "recover", "--yes", lab.name)
-        assert (ran.code, "runs but does not answer" in ran.err) == (0, True)
+        assert ran.code == 0
+        assert "runs but does not answer" in ran.err
         assert list(witness.members()) == witness.hosts

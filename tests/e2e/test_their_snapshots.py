@@ -45,7 +45,8 @@ def test_a_recovery_moves_the_snapshot_that_is_ahead_of_its_survivor_and_its_und
     lab.shell("etcd2", f"mv /var/lib/etcd/ahead {DIRECTORY}/{ahead}")
     destroy(lab, "etcd2", "etcd3")
     recovered = tool.run("recover", "--yes", lab.name)
-    assert (recovered.code, f"will move to {KEPT}" in " ".join(recovered.err.split())) == (0, True), recovered.err
+    assert recovered.code == 0, recovered.err
+    assert f"will move to {KEPT}" in " ".join(recovered.err.split()), recovered.err
     assert lab.shell("etcd2", f"ls {DIRECTORY}; ls {KEPT}").strip().endswith(f"-{ahead}")
     undone = tool.run("undo", "--last", "--keep-revision", "--yes", lab.name)
     assert lab.shell("etcd2", f"ls {KEPT}; ls {DIRECTORY}").split() == [ahead], undone.err
@@ -68,7 +69,8 @@ def test_a_restore_under_load_moves_a_jobs_file_and_its_undo_moves_it_back(fleet
     writer.wait_for(20)
     ran = tool.run("snapshot", "restore", "Sat.db", "--replace-living", "--yes", lab.name)
     writer.stop()
-    assert (ran.code, "overwrites them: Mon.db, Sun.db" in " ".join(ran.err.split())) == (0, True), ran.err
+    assert ran.code == 0, ran.err
+    assert "overwrites them: Mon.db, Sun.db" in " ".join(ran.err.split()), ran.err
     assert lab.shell("etcd1", f"ls {DIRECTORY}").split() == ["Sat.db"]
     save_as_a_job(lab, "Sun.db")
     undone = tool.run("undo", "--last", "--yes", lab.name)
@@ -112,9 +114,9 @@ def test_without_leases_a_compacting_etcds_latest_is_chosen_only_while_its_file_
     assert planned.document["snapshot"]["revision"] > revision
     lab.shell("etcd1", f"touch -d yesterday {DIRECTORY}/etcd-2.db")
     refused = tool.run("snapshot", "restore", "latest", "--replace-living", "--yes", lab.name)
-    assert (refused.code, "etcd-1.db@etcd1" in refused.err, "etcd-2.db@etcd1" in refused.err) == (20, True, True), (
-        refused.err
-    )
+    assert refused.code == 20, refused.err
+    assert "etcd-1.db@etcd1" in refused.err, refused.err
+    assert "etcd-2.db@etcd1" in refused.err, refused.err
 
 
 def test_a_snapshots_time_is_that_of_a_real_api_servers_leases(fleet: Fleet) -> None:

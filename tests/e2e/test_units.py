@@ -131,7 +131,8 @@ def test_a_power_cut_in_the_middle_starts_no_unit(fleet: Fleet, managed: list[La
     for name in HOSTS:
         assert lab.exec(name, ["systemctl", "is-active", "etcd.service"]).returncode != 0
         started = lab.exec(name, ["systemctl", "start", "etcd.service"])
-        assert (started.returncode, b"Assertion failed" in started.stderr) == (1, True), started.stderr
+        assert started.returncode == 1, started.stderr
+        assert b"Assertion failed" in started.stderr, started.stderr
         assert lab.exec(name, ["test", "-e", DROP_IN]).returncode == 0
     done = tool.recover(lab.name).document
     assert (done["outcome"], done["survivor"]["name"]) == ("recovered", leader)

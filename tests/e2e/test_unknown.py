@@ -197,7 +197,8 @@ def test_a_noauto_line_blocks_neither_a_start_nor_a_reseed(fleet):
     written = lab.client().fill("/before/", 50)
     with with_line_in_fstab(lab, "noauto"):
         serving = tool.run("diagnose")
-        assert (serving.code, "last written at" in " ".join(serving.out.split())) == (0, True)
+        assert serving.code == 0
+        assert "last written at" in " ".join(serving.out.split())
         assert "docker stop" not in serving.out
         stop_all(lab)
         assert tool.recover(lab.name).code == 0

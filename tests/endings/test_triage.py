@@ -100,7 +100,8 @@ def test_silent_peer_ports_are_symptoms_only_of_an_error_about_addresses(cause, 
         Severity.WARNING, "n2", "peer-port", "n2 gets no response from n1", as_advice("check the firewalls")
     )
     ending = blocked_by(error("n1", cause, "n1: it cannot run", "fix it"), silent)
-    assert (silent in ending.symptoms, ending.advice.step_texts) == (is_symptom, ["fix it"])
+    assert (silent in ending.symptoms) == is_symptom
+    assert ending.advice.step_texts == ["fix it"]
 
 
 def test_a_restore_that_cures_the_exit_comes_before_its_log_and_replaces_recover():

@@ -51,7 +51,8 @@ def test_a_new_snapshot_becomes_the_base():
     writer, mark = long_log(), Bookmark()
     read(writer.done(), mark)
     log, asked = read(writer.entries(2, 21, 22).state(2, 1, 22).snapshot(2, 21).done(), mark, [snap(2, 21)])
-    assert (log.snapshot.index, log.last.index, len(asked), asked[0][1] > 0) == (21, 22, 1, True)
+    assert (log.snapshot.index, log.last.index, len(asked)) == (21, 22, 1)
+    assert asked[0][1] > 0
 
 
 @pytest.mark.parametrize("other", [long_log(node_id=2), cluster().entries(2, 4, 10).open(11).entries(2, 11, 12)])

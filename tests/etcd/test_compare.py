@@ -193,7 +193,8 @@ def test_a_member_unknown_to_the_more_advanced_wal_shows_a_fork() -> None:
     behind = log(2, [], snapshot=(2, 19), first=20, voters=(1,), learners=(2, 3), commit=19)
     found = compare_logs(anew, behind).fork
     assert found is not None
-    assert (found.index, "one WAL has member 2, 3," in found.reason) == (19, True)
+    assert found.index == 19
+    assert "one WAL has member 2, 3," in found.reason
     assert fork(behind, anew) == 19
     left = log(1, [(1, 1), (2, 21)], voters=(1,), removed=(2, 3), removed_at={2: 20, 3: 21})
     assert fork(left, behind) is None

@@ -71,13 +71,15 @@ def test_members_agree_and_an_old_revision_keeps_its_hash(pair: Cluster) -> None
     assert (empty.header.revision, empty.compact_revision) == (1, OF_KEYS)
     revision = put(first, b"/secret", b"hunter2")
     then = hashed(ctl(first).hashkv(0))
-    assert (then.header.revision, then.hash != empty.hash) == (revision, True)
+    assert then.header.revision == revision
+    assert then.hash != empty.hash
     put(first, b"/secret", b"other")
     pair.wait()
     assert hashed(ctl(second).hashkv(revision)).hash == then.hash
     assert hashed(ctl(second).hashkv(0)).hash == hashed(ctl(first).hashkv(0)).hash != then.hash
     answer = run(ctl(first).hashkv(revision))
-    assert (answer.error_text, len(answer.text) < 100) == ("", True), "nothing but the hash leaves the node"
+    assert answer.error_text == "", "nothing but the hash leaves the node"
+    assert len(answer.text) < 100, "nothing but the hash leaves the node"
 
 
 @pytest.mark.slow
@@ -101,5 +103,6 @@ def test_a_revision_that_cannot_be_read_gives_etcds_error_and_no_hash(pair: Clus
     pair.ctl("compact", str(new))
     for revision, error in ((old, COMPACTED), (new + 1, FUTURE)):
         result = run(ctl(node).hashkv(revision))
-        assert (result.ok, result.text, error in result.error_text) == (False, "", True)
+        assert (result.ok, result.text) == (False, "")
+        assert error in result.error_text
     assert hashed(ctl(node).hashkv(new)).hash == hashed(ctl(node).hashkv(0)).hash

@@ -146,7 +146,8 @@ def test_a_snap_file_renamed_to_broken_is_recognised(member: Path) -> None:
     source = one(member, "snap", ".snap")
     (member / "snap" / f"{source.name}.broken").write_bytes(source.read_bytes())
     found = inspect_local_path(member / "snap" / f"{source.name}.broken")
-    assert (found.kind, found.snap is not None) == (".snap file", True)
+    assert found.kind == ".snap file"
+    assert found.snap is not None
     (member / "snap" / f"{source.name}.broken").write_bytes(b"")
     with pytest.raises(FormatError, match="snap"):
         inspect_local_path(member / "snap" / f"{source.name}.broken")

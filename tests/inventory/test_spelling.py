@@ -109,7 +109,8 @@ def test_a_misspelt_top_level_key_is_reported(
     path = tmp_path / "cluster.yml"
     path.write_text(f"{more}\nnodes: [{{address: a, role: [etcd]}}]")
     code, err = told(path, capsys)
-    assert (code, said in err) == (0, True), err
+    assert code == 0, err
+    assert said in err, err
 
 
 def test_valid_rke_keys_cause_no_warning(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

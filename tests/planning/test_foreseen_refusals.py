@@ -46,7 +46,8 @@ def test_a_user_of_the_only_data_blocks_the_recovery_and_gets_its_stop_line():
 def test_only_a_process_that_is_an_etcd_may_be_killed(is_etcd):
     process = DataUser(id="77", name="etcd" if is_etcd else "tar", path="/data", is_container=False, is_etcd=is_etcd)
     advice = diagnose(with_node(stopped_survey(3, wiped=2), "n1", data_users=(process,)), RecoverOptions()).cause.advice
-    assert ("kill 77" in advice, "kill -9 77" in advice) == (True, is_etcd)
+    assert "kill 77" in advice
+    assert ("kill -9 77" in advice) == is_etcd
 
 
 def test_a_user_of_an_empty_directory_is_no_obstacle():

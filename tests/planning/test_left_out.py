@@ -227,7 +227,8 @@ def with_full_disk(survey, host="n3", **more):
 def test_an_empty_host_with_a_full_disk_is_left_out_untouched_although_its_etcd_never_ran(method, exists):
     survey = with_node(with_full_disk(lost(), exists=exists), "n3", containers=())
     made = by_method(survey, method)
-    assert (made.hosts_unable_to_join, "no space is left" in made.left_out["n3"]) == (("n3",), True)
+    assert made.hosts_unable_to_join == ("n3",)
+    assert "no space is left" in made.left_out["n3"]
     assert "n3" not in {step.node for step in (*made.steps, *made.closing.steps)}
     assert cannot_write_run_files(survey.node("n3")), "the run would try to lock it"
 

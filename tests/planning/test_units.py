@@ -235,7 +235,8 @@ def test_a_unit_that_cannot_be_held_refuses_the_plan_and_says_what_to_type(why: 
         reason = describe_why_unit_unblockable(shut.nodes[number], shut.nodes[number].starters[0])
         assert reason
         [told] = [each for each in supervisor_findings(shut) if each.node == f"n{number + 1}"]
-        assert (told.severity, reason in told.message) == (Severity.ERROR, True)
+        assert told.severity == Severity.ERROR
+        assert reason in told.message
         with pytest.raises(Refused, match=r"etcd\.service") as caught:
             make_plan(shut, diagnose(shut, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
         assert "systemctl disable --now etcd.service" in (caught.value.hint or "")
@@ -400,7 +401,8 @@ def test_a_serving_members_unit_is_held_only_if_touched_and_none_if_nothing_is_t
 def test_a_unit_is_an_info_finding_and_a_leftover_hold_is_a_warning_with_commands() -> None:
     survey = lost().survey()
     for told in supervisor_findings(survey):
-        assert (told.code, told.severity, "then releases it" in told.advice) == ("managed-by-unit", Severity.INFO, True)
+        assert (told.code, told.severity) == ("managed-by-unit", Severity.INFO)
+        assert "then releases it" in told.advice
     left = with_supervisor(survey, 0, held_by="r-gone", was_active=True, active=False)
     [found] = [each for each in supervisor_findings(left) if each.code == "unit-held"]
     assert (found.node, found.severity) == ("n1", Severity.WARNING)

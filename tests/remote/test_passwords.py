@@ -473,7 +473,8 @@ def test_unknown_host_keys_get_one_question_before_any_password(connect, make_ss
     assert all(fingerprint_of(server) in operator.questions[0] for server in servers)
     assert len(operator.questions) == 3
     known = tmp_path / "ssh/known_hosts"
-    assert ("127.0.0.1" in known.read_text(), known.parent.stat().st_mode & 0o777) == (hashed == "no", 0o700)
+    assert ("127.0.0.1" in known.read_text()) == (hashed == "no")
+    assert known.parent.stat().st_mode & 0o777 == 0o700
     for server in servers:
         found = subprocess.run(
             ["ssh-keygen", "-F", f"[127.0.0.1]:{server.port}", "-f", known], capture_output=True, text=True, check=True

@@ -136,7 +136,8 @@ def test_above_its_prompt_recover_gives_no_advice_but_a_restore(command, is_show
         make_plan(survey, diagnosis, options, run="run", started=""),
     )
     text = screen.file.getvalue()
-    assert ("/ssl/n2.pem" in text, "copies them" in text) == (True, is_shown)
+    assert "/ssl/n2.pem" in text
+    assert ("copies them" in text) == is_shown
 
 
 @pytest.mark.parametrize("ready", [True, False])

@@ -147,7 +147,8 @@ def test_a_missing_or_world_writable_work_dir_is_reported(tmp_path: Path) -> Non
         probe = probes.probe_work_dir(str(tmp_path))
         said = subprocess.run(["sh"], input=probe.command.script.encode(), capture_output=True, check=True)
         found = probe.parse(_result(probe.command, said.stdout))
-        assert (found.problem, found.free > 0) == (problem, True)
+        assert found.problem == problem
+        assert found.free > 0
     probe = probes.probe_work_dir(str(tmp_path / "none"))
     said = subprocess.run(["sh"], input=probe.command.script.encode(), capture_output=True, check=True)
     assert probe.parse(_result(probe.command, said.stdout)).problem == "there is no such directory"

@@ -155,7 +155,8 @@ def test_a_cut_download_is_resumed_and_leaves_no_file_if_it_keeps_failing(server
     assert not target.exists()
     with cutting(server.port, PART // 8, times=99) as endpoint:
         [listed] = BucketStore(replace(server.settings, endpoint=endpoint)).files()
-    assert (listed.state, "broke off" in listed.reason) == (SnapshotState.NOT_READ, True)
+    assert listed.state == SnapshotState.NOT_READ
+    assert "broke off" in listed.reason
 
 
 @pytest.mark.parametrize(

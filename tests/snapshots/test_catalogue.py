@@ -167,7 +167,8 @@ def test_on_a_terminal_each_point_in_time_has_one_line() -> None:
     out = Console(file=io.StringIO(), width=80)
     print_catalogue(out, make_catalogue(files, BEST), verbose=False)
     _title, newest, older, _measured = out.file.getvalue().splitlines()
-    assert ("2020-01-02T00:00:03Z (newest)" in newest, "2020-01-01T00:00:03Z" in older) == (True, True)
+    assert "2020-01-02T00:00:03Z (newest)" in newest
+    assert "2020-01-01T00:00:03Z" in older
 
 
 @pytest.mark.parametrize(

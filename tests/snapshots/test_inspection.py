@@ -318,7 +318,8 @@ def after_leases(keys):
 def test_every_reader_takes_the_time_from_the_last_leases(tmp_path, monkeypatch, content, renewed):
     transport = LocalTransport()
     [row] = read_both_ways(tmp_path, {"a": content}, transport)
-    assert (row.recent.renewed, "snapshot-fetch" in transport.names) == (renewed, False)
+    assert row.recent.renewed == renewed
+    assert "snapshot-fetch" not in transport.names
     monkeypatch.setattr("fleetrecover.snapshots.store.COUNTED", 0)  # a large bare file is read without perl
     assert HostStore(node(1).host, transport, str(tmp_path)).files()[0].recent == row.recent
 
@@ -327,7 +328,8 @@ def test_a_node_that_keeps_few_pages_still_finds_the_last_ones(tmp_path, monkeyp
     monkeypatch.setattr(bounds, "RECENT_PAGES", 4 * 4096)
     transport = LocalTransport()
     [row] = read_both_ways(tmp_path, {"a.zip": READ_ON_THE_NODE["leases.zip"]}, transport)
-    assert (row.recent.renewed, "snapshot-fetch" in transport.names) == (1396, False)
+    assert row.recent.renewed == 1396
+    assert "snapshot-fetch" not in transport.names
 
 
 def test_both_readers_find_the_same_in_the_place_of_other_snapshots_last_writes(tmp_path):

@@ -149,7 +149,8 @@ def test_only_a_name_that_is_written_once_stays_in_place(cluster, name, pack, is
     cluster.store("etcd1", name, pack(restored[0] + 1))
     assert bool(planned_moves(cluster, restored[0])) is not is_linked
     assert name in cluster.restore(*restored)
-    assert (name in cluster.files(), kept_path(cluster).stat().st_nlink) == (is_linked, 1 + is_linked)
+    assert (name in cluster.files()) == is_linked
+    assert kept_path(cluster).stat().st_nlink == 1 + is_linked
     assert cluster.restore(*restored) == "", "it is named by the run that gave it up"
 
 
@@ -159,7 +160,8 @@ def test_a_symbolic_links_target_is_judged_by_its_own_name(cluster, target, is_l
     take(cluster, target)
     cluster.path_of("etcd1", "current").symlink_to(target)
     cluster.restore(*restored)
-    assert (cluster.kept_files(), target in cluster.files()) == ({target}, is_linked)
+    assert cluster.kept_files() == {target}
+    assert (target in cluster.files()) == is_linked
     assert not kept_path(cluster).is_symlink()
 
 
@@ -287,7 +289,8 @@ def test_a_schedule_is_refused_where_hosts_share_its_files(cluster, shared):
     own.rename(own.with_name("aside"))
     own.symlink_to(cluster.directory / "etcd1" / shared)
     code, said = cluster.type("schedule")
-    assert (code, "etcd1 and etcd2 share the directory" in said) == (20, True)
+    assert code == 20
+    assert "etcd1 and etcd2 share the directory" in said
     assert not [path for path in (cluster.directory / "etcd1/rke").rglob("*") if path.is_file()]
 
 

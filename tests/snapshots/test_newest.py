@@ -51,7 +51,8 @@ def test_damaged_latest_snapshots_are_reported_and_do_not_hide_an_intact_one(clu
     assert intact in cluster.advice().message
     assert [latest in finding.message for finding in cluster.check()] == [True]
     revision, notes = fetch(cluster, "latest")
-    assert (revision, len(notes), latest in notes[0]) == (10, 3, True)
+    assert (revision, len(notes)) == (10, 3)
+    assert latest in notes[0]
 
 
 @pytest.mark.parametrize(

@@ -113,7 +113,9 @@ def test_every_command_finds_the_same_latest_or_the_same_doubt(cluster, monkeypa
     assert [row.revision for row in rows if row.newest] == ([] if is_doubtful else [expected])
     if place == "node":
         code, listed = cluster.type("list --no-loss")
-        assert (code, "unknown which" in listed, "(newest)" in listed) == (0, is_doubtful, not is_doubtful)
+        assert code == 0
+        assert ("unknown which" in listed) == is_doubtful
+        assert ("(newest)" in listed) == (not is_doubtful)
         assert cluster.check() == []
 
 

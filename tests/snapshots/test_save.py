@@ -40,7 +40,9 @@ def test_a_name_that_exists_in_one_place_is_refused(cluster, monkeypatch, place)
     else:
         bucket.add("before.zip", OLD, at=1)
     code, said = cluster.type("save before --fetch fetched")
-    assert (code, f"{place})" in said, cluster.files()) == (20, True, set())
+    assert code == 20
+    assert f"{place})" in said
+    assert cluster.files() == set()
     assert local.read_bytes() == OLD if place == "fetched" else not local.parent.exists()
 
 
@@ -54,7 +56,9 @@ def test_fetch_creates_a_private_directory(cluster):
 def test_a_fetch_directory_that_cannot_be_created_stops_the_save_and_leaves_its_name_free(cluster):
     (cluster.directory / "backups").touch()
     code, said = cluster.type("save before --fetch backups")
-    assert (code, "cannot create the directory" in said, cluster.files()) == (3, True, set())
+    assert code == 3
+    assert "cannot create the directory" in said
+    assert cluster.files() == set()
     assert cluster.type("save before")[0] == 0
 
 
@@ -79,7 +83,8 @@ def save_to(cluster, monkeypatch, target, options=""):
 def test_stdout_gets_only_the_zip_and_no_node_or_bucket_gets_a_copy(cluster, monkeypatch, tmp_path):
     bucket, cluster.s3 = MemoryBucket(monkeypatch), SETTINGS
     code, said = save_to(cluster, monkeypatch, tmp_path / "out")
-    assert (code, f"revision {cluster.revision}" in said) == (0, True)
+    assert code == 0
+    assert f"revision {cluster.revision}" in said
     written = (tmp_path / "out").read_bytes()
     assert written.startswith(b"PK") and written.endswith(b"}"), "the zip ends with its comment"
     assert unpack_local_snapshot(tmp_path / "out", tmp_path).content.revision == cluster.revision
@@ -90,7 +95,9 @@ def test_stdout_gets_no_byte_of_a_damaged_snapshot(cluster, monkeypatch, tmp_pat
     damaged = snapshot_at(5)[:-1] + b"!"
     monkeypatch.setattr(save, "take_and_download_snapshot", lambda *arguments: arguments[4].write_bytes(damaged))
     code, said = save_to(cluster, monkeypatch, tmp_path / "out")
-    assert (code != 0, "is damaged" in said, (tmp_path / "out").read_bytes()) == (True, True, b"")
+    assert code != 0
+    assert "is damaged" in said
+    assert (tmp_path / "out").read_bytes() == b""
 
 
 @pytest.mark.parametrize("option", ["--json", "--fetch backups"])
@@ -103,7 +110,8 @@ def test_stdout_refuses_a_terminal(cluster, monkeypatch):
     controller, terminal = os.openpty()
     code, said = save_to(cluster, monkeypatch, terminal)
     os.close(controller)
-    assert (code, "must be a pipe or a file" in said) == (2, True)
+    assert code == 2
+    assert "must be a pipe or a file" in said
 
 
 def test_a_reader_that_is_gone_or_a_full_disk_fails_the_save(cluster, monkeypatch):
@@ -111,4 +119,5 @@ def test_a_reader_that_is_gone_or_a_full_disk_fails_the_save(cluster, monkeypatc
     os.close(reader)
     for target, reason in ((writer, "Broken pipe"), ("/dev/full", "No space left")):
         code, said = save_to(cluster, monkeypatch, target)
-        assert (code, reason in said) == (21, True)
+        assert code == 21
+        assert reason in said

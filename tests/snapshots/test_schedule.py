@@ -294,7 +294,8 @@ def test_a_wipe_is_seen_although_new_writes_have_passed_the_old_revision(
     replace_data(identity)
     cluster.member_id, cluster.term = member_id, term
     cluster.tick(HOUR, times=2)
-    assert (before < cluster.files(), len(cluster.files())) == (is_wipe, 1 + is_wipe)
+    assert (before < cluster.files()) == is_wipe
+    assert len(cluster.files()) == 1 + is_wipe
 
 
 @pytest.mark.parametrize(

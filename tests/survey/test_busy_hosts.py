@@ -132,7 +132,8 @@ def test_an_etcd_outside_docker_is_a_user_unless_a_running_unit_accounts_for_it(
 @pytest.mark.parametrize(("exit_code", "is_error"), [(1, True), (TIMED_OUT, False), (137, False)])
 def test_a_guard_that_was_cut_short_is_not_expected_to_fail_again(exit_code, is_error):
     kinds = {problem.kind for problem in surveyed({"data-users": failed(exit_code)}).node("etcd1").unknown}
-    assert (GUARD_FAILS in kinds, "data-users" in kinds) == (is_error, not is_error)
+    assert (GUARD_FAILS in kinds) == is_error
+    assert ("data-users" in kinds) == (not is_error)
 
 
 @pytest.mark.parametrize("shell", EACH_SHELL)

@@ -181,7 +181,8 @@ def test_peer_ports_that_were_closed_before_the_election_wait_are_probed_again(m
     monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: looks.pop(0))
     monkeypatch.setattr(collect, "_refresh_etcd_status", lambda seen, *_: seen)
     seen = take_survey(looks[0].fleet, LocalTransport(), sleep=lambda _: None, clock=count().__next__)
-    assert (closed_ports_between(seen, *seen.nodes[:2]) == (), looks) == (later == "open", [])
+    assert (closed_ports_between(seen, *seen.nodes[:2]) == ()) == (later == "open")
+    assert looks == []
 
 
 def test_a_member_that_writes_past_its_wal_after_the_election_wait_is_read_again(monkeypatch):
@@ -310,7 +311,8 @@ def test_a_host_is_read_to_the_end_while_another_is_waited_for(monkeypatch, answ
     one, two = take_survey(Fleet("prod", (Host("etcd1", "10.0.0.1"), Host("etcd2", "10.0.0.2"))), transport).nodes
     assert waits == [True]
     assert one.data is not None
-    assert (two.reachable, two.data is not None) == (answers, answers)
+    assert two.reachable == answers
+    assert (two.data is not None) == answers
     assert two.problem == (None if answers else Problem("unreachable", "etcd2: timed out", None))
 
 

@@ -183,7 +183,8 @@ def test_data_in_the_container_is_not_looked_for_on_the_host() -> None:
 def test_without_its_settings_a_container_is_judged_only_by_a_directory_that_it_mounts(mounted, is_read):
     document = inspected("etcd", "--config-file=/in/the/image.yml", binds={mounted: "/data"})
     transport, node = surveyed(containers=json.dumps([document]))
-    assert ("data-listing" in transport.names("etcd1"), node.data is not None) == (is_read, is_read)
+    assert ("data-listing" in transport.names("etcd1")) == is_read
+    assert (node.data is not None) == is_read
 
 
 @pytest.mark.parametrize(

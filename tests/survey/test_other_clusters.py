@@ -95,7 +95,8 @@ def test_only_the_members_own_process_shows_that_a_mount_hides_its_data(processe
     status = json.dumps([{"Endpoint": "e", "Status": {**STATUS, "raftIndex": 7, "raftTerm": 2}}])
     running = inspected("etcd", "/var/lib/etcd", state="running")
     [facts] = surveyed(running, data_listing=listing, endpoint_status=status).nodes
-    assert (facts.status is not None, facts.data.hiding_mount) == (True, mount)
+    assert facts.status is not None
+    assert facts.data.hiding_mount == mount
 
 
 UNIT = Supervisor(SupervisorKind.UNIT, "shop.service", "/usr/bin/etcd", active=True)
@@ -141,7 +142,8 @@ def test_run_config_prints_an_etcd_with_another_name_only_if_it_is_the_member(in
     fleet = replace(FLEET, hosts=(*FLEET.hosts, Host("etcd2", "10.0.0.2")))
     second = inspected("etcd", "/var/lib/etcd", url="https://10.0.0.2:2380")
     config = read_run_config(fleet, FakeTransport({"etcd1": host(1, instance), "etcd2": host(2, second)}), "etcd1")
-    assert (config.like, "/var/lib/shop" in config.command) == (like, False)
+    assert config.like == like
+    assert "/var/lib/shop" not in config.command
 
 
 @pytest.mark.parametrize(("beside", "restarts_control_plane"), [((OWN, ROLLING), False), ((), True)])

@@ -30,7 +30,8 @@ def test_an_unreachable_host_stays_a_former_voter_when_its_disk_is_on_another_ho
     silent = replace(unreachable_node(3), host=Host("third", address))
     spare = replace(unreachable_node(4), host=Host("spare", "10.0.0.4"))
     found = accounting._past_and_present_voter_hosts(survey(node(1, log(1, [(2, 20)])), holder, silent, spare))
-    assert ("third" in found, "spare" in found) == (True, address != "10.0.0.3")
+    assert "third" in found
+    assert ("spare" in found) == (address != "10.0.0.3")
 
 
 @pytest.mark.parametrize(

@@ -136,7 +136,8 @@ def test_a_survivor_of_the_agreeing_quorum_does_not_claim_that_nothing_is_lost()
 def test_beside_a_quorum_that_agrees_only_a_member_that_differs_is_replaced(pairs, replaced):
     hashes = Hashes(10, {"etcd1": (7, -1), "etcd2": (7, -1)})
     found, outliers, loss = judged((serving(1), serving(2), stopped(3, last_error=ERROR)), *pairs, hashes=hashes)
-    assert (found.remedy, outliers, loss == "none") == (Remedy.REPAIR, replaced, not replaced)
+    assert (found.remedy, outliers) == (Remedy.REPAIR, replaced)
+    assert (loss == "none") == (not replaced)
 
 
 def test_a_sound_member_is_not_replaced_from_a_faulty_one_that_serves():

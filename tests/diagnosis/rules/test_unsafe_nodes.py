@@ -138,7 +138,9 @@ def test_an_unwritable_directory_blocks_even_a_run_record() -> None:
     shut = replace(one, data=replace(one.data, unwritable="/var/lib/", who="op (uid 1000)"))
     why = blocking_finding(survey(shut), [s.FinishRun(*BASE)])
     assert why is not None
-    assert (why.code, "op (uid 1000)" in why.message, "sudo" in why.advice) == ("unwritable", True, True)
+    assert why.code == "unwritable"
+    assert "op (uid 1000)" in why.message
+    assert "sudo" in why.advice
 
 
 def test_a_plan_that_would_fence_a_managed_container_is_refused() -> None:

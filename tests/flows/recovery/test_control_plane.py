@@ -216,14 +216,16 @@ def test_a_failed_start_raises_nothing_and_leaves_the_line_to_type():
 def test_the_back_off_of_a_changed_kubelet_is_waited_for_until_its_next_attempt(containers, is_limit_reached):
     ending = Ending([DELAYED], **{"kubelet-change": "swap\n", "pod-containers": containers})
     health = ending.wait()
-    assert (ending.starts, ending.now > limits.KUBELET_BACK_OFF) == (0, is_limit_reached)
+    assert ending.starts == 0
+    assert (ending.now > limits.KUBELET_BACK_OFF) == is_limit_reached
     assert ending.now >= 9 * limits.POLL and "swap is on" in health.advice
 
 
 def test_verify_names_the_line_that_ends_a_delay():
     ending = Ending(["delayed-by-docker=kube-apiserver\nrunning=no\nnext-start=docker\n"])
     [finding] = check_api_servers(ending.survey, query_control_plane(ending.survey, ending.transport)).findings
-    assert (finding.code, "docker restart kube-apiserver" in finding.advice) == ("api-server-not-ready", True)
+    assert finding.code == "api-server-not-ready"
+    assert "docker restart kube-apiserver" in finding.advice
 
 
 @pytest.mark.parametrize(
@@ -233,7 +235,9 @@ def test_verify_names_the_line_that_ends_a_delay():
 def test_an_api_server_whose_etcd_servers_are_all_lost_is_not_waited_for(ports, waits):
     ending = Ending([CONNECTING], servers="https://10.9.0.1:2379,https://10.9.0.2:2379", **{"peer-ports": ports})
     row = ending.wait().checks[0]
-    assert (ending.now > 0, "in a minute" in row.detail, "none of its" not in row.detail) == (waits,) * 3
+    assert (ending.now > 0) == waits
+    assert ("in a minute" in row.detail) == waits
+    assert ("none of its" not in row.detail) == waits
 
 
 SWAP = "Error: running with swap on is not supported"
@@ -245,7 +249,9 @@ def test_a_failed_kubelet_is_the_first_thing_named_and_the_only_advice(server):
     verified = check_api_servers(ending.survey, query_control_plane(ending.survey, ending.transport))
     for health in (ending.wait(), verified):
         first, *others = health.checks
-        assert (first.ok, SWAP in first.detail, "systemctl start kubelet" in first.hint) == (False, True, True)
+        assert first.ok is False
+        assert SWAP in first.detail
+        assert "systemctl start kubelet" in first.hint
         assert not any(check.hint or "in a minute" in check.detail for check in others)
         assert (health.findings[0].code, health.failed_kubelets) == ("kubelet-failed", ("n1",))
 

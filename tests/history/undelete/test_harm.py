@@ -57,7 +57,8 @@ def test_a_terminating_volume_is_let_go_only_if_the_history_has_it_from_before(i
     shop.history.first = began - 1 if is_in_reach else began
     screen = shop.screen()
     assert format_retain_volumes_command(["disk-0"]) in screen
-    assert ("finalizers" in screen, "prints the command that brings it back" in screen) == (is_in_reach, is_in_reach)
+    assert ("finalizers" in screen) == is_in_reach
+    assert ("prints the command that brings it back" in screen) == is_in_reach
     assert ("could not bring it back" in screen) != is_in_reach
     document = history_document(
         "prod", OpenHistory(shop.history, "nightly"), [], list_terminating_objects(shop.history)

@@ -58,7 +58,8 @@ def test_an_interrupted_undo_is_reported_with_the_command_that_finishes_it() -> 
     )
     finding = interrupted_undo_finding(fleet.survey())
     assert finding is not None
-    assert (finding.node, f"fleetrecover undo {RUN}" in finding.advice) == ("n1", True)
+    assert finding.node == "n1"
+    assert f"fleetrecover undo {RUN}" in finding.advice
     # Nothing was stopped yet, so `recover` may cancel that undo.
     found = diagnose(resolve_open_undos(fleet.survey()), RecoverOptions())
     assert (found.verdict, found.remedy, found.cause) == (Verdict.DEGRADED, Remedy.FINISH, None)
@@ -139,10 +140,8 @@ def test_a_run_begun_under_another_cluster_name_is_refused_with_that_name() -> N
     found = diagnose(survey, RecoverOptions())
     assert found.open_run is not None
     assert found.forbidding_finding is not None
-    assert (found.forbidding_finding.code, 'cluster = "fake"' in found.forbidding_finding.advice) == (
-        "other-name",
-        True,
-    )
+    assert found.forbidding_finding.code == "other-name"
+    assert 'cluster = "fake"' in found.forbidding_finding.advice
     assert diagnose(fleet.survey(), RecoverOptions()).forbidding_finding is None
 
 

@@ -29,7 +29,8 @@ def one_host(*run_dirs, **facts):
 )
 def test_a_raise_belongs_to_its_undo_until_it_is_rolled_back(marks, found):
     seen = one_host(run_dir("r1"), run_dir("r2", "reset", "r1", **marks))
-    assert (revision.find_raising_run(seen, "r1") is not None, revision.find_raising_run(seen, "r0")) == (found, None)
+    assert (revision.find_raising_run(seen, "r1") is not None) == found
+    assert revision.find_raising_run(seen, "r0") is None
     assert revision.list_raising_runs_to_undo(seen, "r1") == ([] if found else ["r2"])
 
 
