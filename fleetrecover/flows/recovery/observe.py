@@ -62,6 +62,7 @@ from fleetrecover.flows.new_hosts import (
     find_removed_definitions,
     find_survivor_definition,
 )
+from fleetrecover.flows.recovery.link import measure_link
 from fleetrecover.flows.recovery.refusal import (
     build_refusal_error,
     find_harmless_next_command,
@@ -87,7 +88,6 @@ from fleetrecover.snapshots.fuller import probe_snapshots_ahead
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import query_control_plane
-from fleetrecover.survey.link import measure_link
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survivor.loss import last_entry_time
