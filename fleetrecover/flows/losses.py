@@ -30,9 +30,9 @@ from fleetrecover.model import Transport
 from fleetrecover.shell import probes, snapshots as commands
 from fleetrecover.snapshots.transfer import download_from_node
 from fleetrecover.survey.contents import Difference, find_differing_keys
+from fleetrecover.survey.hashes import collect_member_hashes
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.util.signals import scratch_directory
 

@@ -38,7 +38,7 @@ from fleetrecover.snapshots.advice import add_snapshot_finding, list_latest_snap
 from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.steps import AddMember, StartNew
 from fleetrecover.survey.cache import ReadCache
-from fleetrecover.survey.verify import collect_member_hashes
+from fleetrecover.survey.hashes import collect_member_hashes
 from fleetrecover.util.codec import decode_json_value, encode_json_value
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_bytes

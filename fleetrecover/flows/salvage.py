@@ -77,9 +77,9 @@ from fleetrecover.steps import AssemblePair
 from fleetrecover.steps.snapshots import SnapshotPlacement, SnapshotSource
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.comparison import compare_contents
+from fleetrecover.survey.hashes import collect_member_hashes
 from fleetrecover.survey.reader import METAS, NodeReader, make_remote_page_reader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
-from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survey.wal import received_snapshot_file_name
 from fleetrecover.util.files import is_file
 from fleetrecover.util.signals import scratch_directory

@@ -137,8 +137,8 @@ def test_ctrl_c_at_the_prompt_reports_no_change_on_a_new_line(tmp_path: Path, te
 @pytest.mark.parametrize("words", [("survey",), ("--json", "diagnose"), ("verify",)])
 def test_ctrl_c_during_a_survey_reports_that_nothing_was_changed(tmp_path: Path, words: tuple[str, ...]) -> None:
     body = """
-    import fleetrecover.survey.verify
-    collect.take_survey = observe.take_survey = fleetrecover.survey.verify.take_survey = stay
+    import fleetrecover.flows.verification
+    collect.take_survey = observe.take_survey = fleetrecover.flows.verification.take_survey = stay
     """
     code, said = interrupted(tmp_path, body, *words)
     assert code == 130

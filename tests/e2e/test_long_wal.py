@@ -10,10 +10,10 @@ from fleetrecover import limits
 from fleetrecover.cli import root
 from fleetrecover.diagnosis.verification import expect_all_hosts_as_members
 from fleetrecover.etcd.wal import Bookmark
+from fleetrecover.flows.verification import verify_cluster
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import carrier, open_transport
 from fleetrecover.shell.probes import parse_proof
-from fleetrecover.survey.verify import verify_cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

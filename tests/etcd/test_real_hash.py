@@ -13,7 +13,7 @@ from fleetrecover.model import Result, Script
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.shell.syntax import join
-from fleetrecover.survey.verify import COMPACTED, FUTURE
+from fleetrecover.survey.hashes import COMPACTED, FUTURE
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster, Node
 

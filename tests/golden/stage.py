@@ -21,6 +21,7 @@ import fleetrecover.flows.restore.observe
 import fleetrecover.flows.salvage
 import fleetrecover.flows.undo.cleanup
 import fleetrecover.flows.undo.flow
+import fleetrecover.flows.verification
 import fleetrecover.inventory.loader
 import fleetrecover.planning.restore.planner
 import fleetrecover.planning.undo.planner
@@ -28,7 +29,6 @@ import fleetrecover.report.console
 import fleetrecover.snapshots.advice
 import fleetrecover.snapshots.marks
 import fleetrecover.survey.collect
-import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.cli import context, root
 from fleetrecover.cli.context import settings
@@ -139,9 +139,17 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
         fleetrecover.flows.restore.observe,
     )
     clean = fleetrecover.flows.undo.cleanup
-    for module in (observe, recover, undo, clean, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
+    for module in (
+        observe,
+        recover,
+        undo,
+        clean,
+        restore,
+        fleetrecover.flows.verification,
+        fleetrecover.survey.collect,
+    ):
         yield module, "take_survey", survey
-    for module in (observe, fleetrecover.flows.salvage, fleetrecover.flows.losses, fleetrecover.survey.verify):
+    for module in (observe, fleetrecover.flows.salvage, fleetrecover.flows.losses, fleetrecover.flows.verification):
         yield module, "collect_member_hashes", hashes
     for module in (observe, restore):
         yield module, "generate_run_id", lambda *_: RUN

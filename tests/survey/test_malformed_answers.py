@@ -8,6 +8,7 @@ from fleetrecover.apply.lease import LeaseHolder, NodeLease
 from fleetrecover.cluster.runs import run_paths
 from fleetrecover.errors import FormatError, OddAnswer, RemoteError, TooMuch, Undetermined
 from fleetrecover.facts import NodeFacts
+from fleetrecover.flows.verification import verify_cluster
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.shell import actions
@@ -16,7 +17,6 @@ from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.verify import verify_cluster
 from tests.fakes.transport import FakeTransport, failed
 from tests.survey.builders import INSPECT, odd, sound
 

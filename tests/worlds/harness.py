@@ -30,11 +30,11 @@ import fleetrecover.flows.salvage
 import fleetrecover.flows.session
 import fleetrecover.flows.undo.cleanup
 import fleetrecover.flows.undo.flow
+import fleetrecover.flows.verification
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
 import fleetrecover.snapshots.fuller
 import fleetrecover.snapshots.marks
-import fleetrecover.survey.verify
 from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.interrupted import resolve_open_undos
 from fleetrecover.cluster.lineage import last_written_term
@@ -358,7 +358,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "_find_snapshots_ahead": restore_effects.find_snapshots_ahead,
         "probe_hosts": in_order,
     },
-    fleetrecover.survey.verify: {"take_survey": survey_of, "collect_member_hashes": hashes_of},
+    fleetrecover.flows.verification: {"take_survey": survey_of, "collect_member_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},
     fleetrecover.snapshots.advice: {"check_snapshots_for_diagnosis": lambda _f, _t, _s, diagnosis, _m=None: diagnosis},
 }

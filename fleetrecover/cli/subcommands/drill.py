@@ -12,13 +12,13 @@ from fleetrecover.errors import UsageError
 from fleetrecover.language import _, code_to_message, format_text
 lazy from fleetrecover.cli.offline import plan_from_survey_file, print_saved_survey_diagnosis
 lazy from fleetrecover.flows.recovery.flow import recover
+lazy from fleetrecover.flows.verification import verify_cluster
 lazy from fleetrecover.lab import drill as rehearsal
 lazy from fleetrecover.lab.drill import DrillResult
 lazy from fleetrecover.lab.packages import choose_etcd_version
 lazy from fleetrecover.lab.practice import run_practice_drill
 lazy from fleetrecover.records.results import RecoveryReport
 lazy from fleetrecover.report.console import print_name_value_pairs, print_stages
-lazy from fleetrecover.survey import verify as verification
 
 app = typer.Typer()
 
@@ -118,7 +118,7 @@ def run_drill_and_print_score(seed: int | None, *, nodes: int, version: str, nam
         with open_fleet() as (fleet, transport):
             return [
                 format_text("{}: {}", code_to_message(check.name), check.detail)
-                for check in verification.verify_cluster(fleet, transport)[1].checks
+                for check in verify_cluster(fleet, transport)[1].checks
                 if not check.ok
             ]
 

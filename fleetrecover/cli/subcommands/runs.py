@@ -31,6 +31,7 @@ lazy from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
 lazy from fleetrecover.flows.undo import flow as undo_flow
 lazy from fleetrecover.flows.undo.cleanup import delete_run_backups, require_healthy_cluster
 lazy from fleetrecover.flows.undo.flow import UndoEnvironment, UndoReport, advise_on_revision, build_dry_run_report
+lazy from fleetrecover.flows.verification import verify_cluster
 lazy from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
     describe_losses,
@@ -60,7 +61,7 @@ lazy from fleetrecover.report.losses import print_leased_keys, print_plan_losses
 lazy from fleetrecover.report.markdown import render_markdown
 lazy from fleetrecover.report.runs import print_runs
 lazy from fleetrecover.report.tables import print_wrapped
-lazy from fleetrecover.survey import collect, verify
+lazy from fleetrecover.survey import collect
 lazy from fleetrecover.survey.kept_data import probe_run_backups
 lazy from fleetrecover.util.files import write_private
 lazy from fleetrecover.util.run_names import LAST
@@ -239,7 +240,7 @@ def _find_runs_to_clean(fleet: Any, transport: Any, accepted: Any) -> tuple[list
         survey = probe_run_backups(survey, transport, run)
     losses = describe_losses(survey, runs)
     if losses:
-        __, verification = verify.verify_cluster(fleet, transport, None, survey)
+        __, verification = verify_cluster(fleet, transport, None, survey)
         require_healthy_cluster(verification)
     with add_lost_keys_to_refusal(survey, transport, runs):
         refuse_any_unaccepted_loss(survey, runs, accepted)

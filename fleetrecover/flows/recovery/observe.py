@@ -87,9 +87,9 @@ from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.fuller import probe_snapshots_ahead
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.hashes import collect_member_hashes
 from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survivor.loss import last_entry_time
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.run_names import parse_run_start_time

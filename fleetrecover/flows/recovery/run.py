@@ -67,6 +67,7 @@ from fleetrecover.flows.run_phases import (
 )
 from fleetrecover.flows.salvage import assemble_database_and_wal
 from fleetrecover.flows.session import RunHandle
+from fleetrecover.flows.verification import needs_full_final_survey, verify_cluster
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.next_steps import Advice, as_advice
@@ -95,7 +96,7 @@ from fleetrecover.steps import (
     Step,
 )
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.verify import needs_full_final_survey, prepare_verification_batch, verify_cluster
+from fleetrecover.survey.hashes import prepare_verification_batch
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.util.text import join_host_messages
 

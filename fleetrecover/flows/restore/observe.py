@@ -76,10 +76,10 @@ from fleetrecover.snapshots.transfer import Obtained, Progress, ignore_progress
 from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_users
+from fleetrecover.survey.hashes import collect_member_hashes
 from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.rke_state import RkeSource
-from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.moments import Moment

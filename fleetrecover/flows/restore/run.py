@@ -55,6 +55,7 @@ from fleetrecover.flows.run_phases import (
     verify_until_settled,
 )
 from fleetrecover.flows.session import RunHandle, generate_run_id
+from fleetrecover.flows.verification import verify_cluster
 from fleetrecover.language import _
 from fleetrecover.model import Transport
 from fleetrecover.next_steps import Advice, as_advice
@@ -82,7 +83,6 @@ from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_restore
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import collect_pod_setups
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.verify import verify_cluster
 
 
 @dataclass(frozen=True)

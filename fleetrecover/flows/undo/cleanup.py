@@ -21,6 +21,7 @@ from fleetrecover.flows.session import (
     run_flow,
 )
 from fleetrecover.flows.undo.flow import UndoEnvironment, UndoReport, build_undo_driver, resolve_run_on_nodes
+from fleetrecover.flows.verification import verify_cluster
 from fleetrecover.language import _, join_text
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
@@ -32,7 +33,6 @@ from fleetrecover.planning.undo.clean import (
 from fleetrecover.records.documents import stages_document
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import probe_run_backups
-from fleetrecover.survey.verify import verify_cluster
 
 
 def delete_run_backups(

@@ -13,7 +13,7 @@ from fleetrecover.diagnosis.verification import expect_all_hosts_as_members, run
 from fleetrecover.facts import Hashes, Proof, Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.survey.cache import ReadCache
-from fleetrecover.survey.verify import collect_member_hashes, prepare_verification_batch
+from fleetrecover.survey.hashes import collect_member_hashes, prepare_verification_batch
 from tests.diagnosis.builders import healthy_survey
 
 REVISIONS = {"n1": 41, "n2": 40, "n3": 41}

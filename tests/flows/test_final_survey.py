@@ -9,10 +9,10 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, Problem, Survey
+from fleetrecover.flows.verification import needs_full_final_survey
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import AddMember, SeedData, Stage, Step
-from fleetrecover.survey.verify import needs_full_final_survey
 from tests.fakes.nodes import FakeFleet
 from tests.planning.builders import ETCD_SUPERVISOR, RESEED_OPTIONS, with_database, with_log, with_node
 
