@@ -1,5 +1,6 @@
 """The cluster's members, their quorum, and the inventory host on which each one runs."""
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
@@ -7,10 +8,11 @@ from typing import cast
 from urllib.parse import urlsplit
 
 from fleetrecover.etcd.membership import Configuration, Member, hex_id
-from fleetrecover.facts import LiveMember, NodeFacts, Survey
+from fleetrecover.facts import Hashes, LiveMember, NodeFacts, Survey
 from fleetrecover.language import _
 
 PEER_PORT = 2380
+LOOPBACK = frozenset({"127.0.0.1", "localhost", "::1"})
 
 
 def quorum(voters: int) -> int:
@@ -306,3 +308,26 @@ def group_differing_members(hashes: Iterable[Sequence[int]]) -> set[frozenset[in
     # Hashes after different compactions cannot be compared.
     compactions = {compacted for __, compacted in groups}
     return set(map(frozenset, groups.values())) if len(groups) > len(compactions) else set()
+
+
+def quorum_hash(survey: Survey, hashes: Hashes) -> tuple[int, int] | None:
+    """Return the hash and compact revision that a quorum of the voters has; None if there is none."""
+    voters = voting_members(live_members(survey, survey.healthy_nodes))
+    votes = Counter(hashes.found.get(member.host or "") for member in voters)
+    return next((found for found, count in votes.items() if count >= quorum(len(voters))), None)
+
+
+def split_hosts_by_quorum_hash(survey: Survey, hashes: Hashes) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the hosts of a quorum that agrees, and those whose content is known to differ. Both are empty without one."""
+    agreed = quorum_hash(survey, hashes)
+    if agreed is None:
+        return (), ()
+    agreed_hash, agreed_compaction = agreed
+    differing = list(hashes.behind)
+    for name, found in hashes.found.items():
+        if found is None:
+            continue
+        own_hash, own_compaction = found
+        if own_compaction == agreed_compaction and own_hash != agreed_hash:
+            differing.append(name)
+    return tuple(name for name, found in hashes.found.items() if found == agreed), tuple(differing)

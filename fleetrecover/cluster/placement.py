@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import (
+    LOOPBACK,
     ClusterMember,
     addresses_of,
     host_of_url,
@@ -21,7 +22,6 @@ from fleetrecover.cluster.members import (
 from fleetrecover.facts import AWAITS_QUORUM, NodeFacts, PeerPort, Survey
 from fleetrecover.util.text import is_ip_address
 
-_LOOPBACK = frozenset({"localhost", "127.0.0.1", "::1"})
 _EVERY_ADDRESS = ("0.0.0.0", "::")
 
 
@@ -72,7 +72,7 @@ def find_misplaced_members(
         # `etcdctl snapshot restore` without flags leaves http://localhost:2380, at which no other host can join the member.
         is_useless = is_loopback(named) or (len(members) == 1 and _has_lost_addresses(node, named))
         moved = bool(wanted) and (
-            (is_useless and {*map(host_of_url, wanted)}.isdisjoint(_LOOPBACK | named))
+            (is_useless and {*map(host_of_url, wanted)}.isdisjoint(LOOPBACK | named))
             or node.name in sole_member_hosts
             or (not sure and not node.is_healthy and not {*wanted} & {*member.peer_urls})
         )
@@ -87,7 +87,7 @@ def find_misplaced_members(
 
 def is_loopback(addresses: Collection[str]) -> bool:
     """Return whether there are addresses, and no other host can reach any of them."""
-    return bool(addresses) and set(addresses) <= _LOOPBACK
+    return bool(addresses) and set(addresses) <= LOOPBACK
 
 
 def _has_lost_addresses(node: NodeFacts, named: set[str]) -> bool:

@@ -2,8 +2,9 @@
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster.instances import own_instance_name
-from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
+from fleetrecover.cluster.instances import own_container, own_instance_name
+from fleetrecover.cluster.runs import list_runs
+from fleetrecover.facts import Container, NodeFacts, PodSetup, Supervisor, SupervisorKind, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, KubernetesSettings
 from fleetrecover.runtime import (
@@ -12,6 +13,7 @@ from fleetrecover.runtime import (
     find_container_managers,
     recreates_container,
     runs_etcd_without_container,
+    runtime_name_of,
 )
 from fleetrecover.shell.units import SETTINGS, is_safe_in_unit_file
 from fleetrecover.steps.dependents import ROLLING
@@ -108,3 +110,29 @@ def units_starting_etcd(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supe
 def is_recreated_by_unit(node: NodeFacts, container: Container) -> bool:
     """Return whether a unit may recreate the container at any moment, so that its id is not stable."""
     return any(True for _ in units_recreating_container(node, container.original_name))
+
+
+def find_unsupported_pod(survey: Survey) -> tuple[str, PodSetup] | None:
+    """Return the first host whose etcd is a pod that this inventory cannot recover, and the kind of that pod."""
+    # Beside a control plane, or any trace of a member, a StatefulSet is only one of the cluster's workloads.
+    has_member = any(node.containers or node.has_member_data or node.api_server for node in survey.nodes)
+    for node in survey.nodes:
+        if runtime_name_of(survey.fleet, node.host) != "static-pod" and _has_static_pod(survey, node):
+            return node.name, PodSetup.STATIC_POD
+        if node.pod_setup is PodSetup.STATEFUL_SET and not has_member and not list_runs(survey):
+            return node.name, PodSetup.STATEFUL_SET
+    return None
+
+
+def _has_static_pod(survey: Survey, node: NodeFacts) -> bool:
+    own = own_container(survey, node)
+    if own is not None:
+        return is_managed_by_kubelet(own)
+    if any(each.kind is SupervisorKind.ENGINE and each.name == "static-pod" for each in node.starters):
+        return False  # `wrong_runtime_findings` reports a pod that runs
+    return node.pod_setup in (PodSetup.STATIC_POD, PodSetup.UNSUPPORTED_ENGINE)
+
+
+def is_managed_by_kubelet(container: Container) -> bool:
+    """Return whether the container belongs to a pod."""
+    return any(manager.code == "kubelet" for manager in find_container_managers(container, ()))

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 
-from fleetrecover.cluster.members import addresses_of, host_of_url, port_of_url
+from fleetrecover.cluster.members import LOOPBACK, addresses_of, host_of_url, port_of_url
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.diagnosis.verification import CheckResult
@@ -11,14 +11,13 @@ from fleetrecover.facts import LiveMember, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.runtime import manual
-from fleetrecover.shell.kubernetes import MANIFEST, ApiServer, Delayed
+from fleetrecover.shell.kubernetes import MANIFEST, ApiServer, ControlPlane, Delayed
 
 CHECK = "kubernetes"
 READY, LISTS, SERVERS = _("API server ready"), _("API server lists"), "--etcd-servers"
 """The names of the three checks of `verify`."""
 KUBELET = "kubelet"
 """The unit, and the name of the check that `verify` shows only if a kubelet has failed."""
-LOOPBACK = frozenset({"127.0.0.1", "localhost", "::1"})
 
 NOT_READY = FindingType(
     "api-server-not-ready",
@@ -79,16 +78,6 @@ NOT_QUERIED = FindingType(
     "api-server-unknown", Severity.INFO, N_("the API server on {node} could not be queried: {reason}"), check=CHECK
 )
 _STARTING = NOT_QUERIED.with_wording(N_("the API server on {node} is still starting"), "")
-
-
-@dataclass(frozen=True)
-class ControlPlane:
-    """The API servers by host, and etcd's revision read after their lists (None if that read failed)."""
-
-    servers: Mapping[str, ApiServer] = field(default_factory=dict)
-    revision: int | None = None
-    _: KW_ONLY
-    failed_kubelets: Mapping[str, str] = field(default_factory=dict)  # the last error, by host
 
 
 @dataclass(frozen=True)

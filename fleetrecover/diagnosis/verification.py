@@ -1,6 +1,5 @@
 """Verify that the cluster is healthy and that nothing harmful is left over. It uses a fresh survey, never the record of a run."""
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 
@@ -18,7 +17,7 @@ from fleetrecover.cluster.instances import (
     own_container,
     own_instance_name,
 )
-from fleetrecover.cluster.members import live_members, quorum, voting_members
+from fleetrecover.cluster.members import live_members, quorum, split_hosts_by_quorum_hash, voting_members
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import find_misplaced_members
 from fleetrecover.cluster.removed_members import find_split_brain_sides, runs_or_autostarts_etcd
@@ -219,29 +218,6 @@ def _check_one_cluster_and_leader(survey: Survey, expected: Expectation) -> Chec
             _("cluster ids {ids}; {leaders} reported", ids=ids, leaders=pluralize(len(leaders), "leader")),
         )
     return CheckResult(_("one cluster"), True, _("cluster id {found:x}, one leader", found=next(iter(found))))
-
-
-def quorum_hash(survey: Survey, hashes: Hashes) -> tuple[int, int] | None:
-    """Return the hash and compact revision that a quorum of the voters has; None if there is none."""
-    voters = voting_members(live_members(survey, survey.healthy_nodes))
-    votes = Counter(hashes.found.get(member.host or "") for member in voters)
-    return next((found for found, count in votes.items() if count >= quorum(len(voters))), None)
-
-
-def split_hosts_by_quorum_hash(survey: Survey, hashes: Hashes) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the hosts of a quorum that agrees, and those whose content is known to differ. Both are empty without one."""
-    agreed = quorum_hash(survey, hashes)
-    if agreed is None:
-        return (), ()
-    agreed_hash, agreed_compaction = agreed
-    differing = list(hashes.behind)
-    for name, found in hashes.found.items():
-        if found is None:
-            continue
-        own_hash, own_compaction = found
-        if own_compaction == agreed_compaction and own_hash != agreed_hash:
-            differing.append(name)
-    return tuple(name for name, found in hashes.found.items() if found == agreed), tuple(differing)
 
 
 def find_hash_outliers(survey: Survey, hashes: Hashes) -> tuple[str, ...]:

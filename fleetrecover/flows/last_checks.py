@@ -8,13 +8,13 @@ from typing import Protocol
 from fleetrecover import limits
 from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
-from fleetrecover.diagnosis.kubernetes import ControlPlane, KubernetesHealth, check_api_servers
+from fleetrecover.diagnosis.kubernetes import KubernetesHealth, check_api_servers
 from fleetrecover.facts import Survey
 from fleetrecover.flows.session import Environment
 from fleetrecover.language import _, format_text
 from fleetrecover.remote import probe_hosts
 from fleetrecover.shell.kubelet import PodContainers, list_pod_containers
-from fleetrecover.shell.kubernetes import API_SERVER, ApiServer
+from fleetrecover.shell.kubernetes import API_SERVER, ApiServer, ControlPlane
 from fleetrecover.snapshots.schedule import OUTDATED, hosts_without_schedule, query_schedule_statuses
 from fleetrecover.survey.kubernetes import (
     poll_api_servers,

@@ -4,7 +4,7 @@ Credentials stay on the host, and are never printed.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from string.templatelib import Template
 
@@ -124,6 +124,16 @@ class ApiServer:
     starting: bool = False
     delayed: Delayed = field(default=Delayed())
     has_lost_etcd: bool = False
+
+
+@dataclass(frozen=True)
+class ControlPlane:
+    """The API servers by host, and etcd's revision read after their lists (None if that read failed)."""
+
+    servers: Mapping[str, ApiServer] = field(default_factory=dict)
+    revision: int | None = None
+    _: KW_ONLY
+    failed_kubelets: Mapping[str, str] = field(default_factory=dict)  # the last error, by host
 
 
 def query_api_server(*, lists: bool = True) -> Probe[ApiServer]:

@@ -5,10 +5,10 @@ from dataclasses import replace
 from enum import Enum, auto
 from functools import partial
 
-from fleetrecover.cluster.versions import etcd_version_of
-from fleetrecover.diagnosis.verification import (
+from fleetrecover.cluster.members import (
     split_hosts_by_quorum_hash,
 )
+from fleetrecover.cluster.versions import etcd_version_of
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import HashKV
 from fleetrecover.facts import Hashes, KeyComparison, NodeFacts, Proof, Survey

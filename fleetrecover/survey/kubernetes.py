@@ -8,8 +8,7 @@ from dataclasses import replace
 from fleetrecover import limits
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.cluster.instances import own_instance_name
-from fleetrecover.cluster.members import host_of_url, port_of_url
-from fleetrecover.diagnosis.kubernetes import LOOPBACK, ControlPlane
+from fleetrecover.cluster.members import LOOPBACK, host_of_url, port_of_url
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import Launcher, NodeFacts, PodSetup, Role, Survey
 from fleetrecover.language import _
@@ -20,7 +19,7 @@ from fleetrecover.shell.base import Probe
 from fleetrecover.shell.causes import read_launcher_state, read_pod_setup
 from fleetrecover.shell.distributions import probe_server_readiness
 from fleetrecover.shell.evidence import probe_tcp_ports
-from fleetrecover.shell.kubernetes import ApiServer, query_api_server
+from fleetrecover.shell.kubernetes import ApiServer, ControlPlane, query_api_server
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
 

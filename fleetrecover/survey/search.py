@@ -10,7 +10,7 @@ from functools import partial
 
 from fleetrecover.cluster.instances import describe_instance, own_container
 from fleetrecover.cluster.obstacles import ROOT
-from fleetrecover.diagnosis.rules.instances import unsupported_setup_findings
+from fleetrecover.cluster.supervisors import find_unsupported_pod
 from fleetrecover.errors import InputError
 from fleetrecover.facts import Container, PodSetup, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text
@@ -151,7 +151,7 @@ def _find_unmanaged_process(etcd_traces: EtcdTraces, surveys: Sequence[Survey]) 
 
 def _surveyed_etcd_instance(survey: Survey) -> Container | None:
     """Return the host's etcd in this survey's runtime. An engine also lists the kubelet's containers, which are not its own."""
-    return None if any(unsupported_setup_findings(survey)) else own_container(survey, survey.nodes[0])
+    return None if find_unsupported_pod(survey) else own_container(survey, survey.nodes[0])
 
 
 def _is_etcd_running(survey: Survey) -> bool:

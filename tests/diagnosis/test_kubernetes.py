@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.diagnosis.kubernetes import ControlPlane, KubernetesHealth, check_api_servers
-from fleetrecover.shell.kubernetes import ApiServer
+from fleetrecover.diagnosis.kubernetes import KubernetesHealth, check_api_servers
+from fleetrecover.shell.kubernetes import ApiServer, ControlPlane
 from fleetrecover.survey.kubernetes import query_control_plane
 from tests.fakes.surveys import members, node, status, survey
 from tests.fakes.transport import FakeTransport, failed

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fleetrecover.cluster.members import live_members, member_id_of, voting_members
+from fleetrecover.cluster.members import live_members, member_id_of, quorum_hash, voting_members
 from fleetrecover.cluster.removed_members import find_split_brain_sides
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.advice import recover_command_for_content
@@ -14,7 +14,6 @@ from fleetrecover.diagnosis.verification import (
     describe_unique_writes,
     find_hash_outliers,
     hash_mismatch_advice,
-    quorum_hash,
 )
 from fleetrecover.facts import DataCheck, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _

@@ -24,7 +24,7 @@ from fleetrecover.cluster.instances import (
 from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import is_left_by_idle_restore, list_runs
-from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
+from fleetrecover.cluster.supervisors import find_unsupported_pod, is_managed_by_kubelet, is_recreated_by_blockable_unit
 from fleetrecover.diagnosis.advice import format_copy_data_out_line, missing_instance_advice, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, finding_type_of
 from fleetrecover.diagnosis.result import RETURNED
@@ -51,7 +51,6 @@ from fleetrecover.runtime import (
     ENGINE_UNITS,
     KINDS,
     UNSUPPORTED_ENGINE,
-    find_container_managers,
     is_rancher,
     manual,
     manual_commands_of,
@@ -458,28 +457,9 @@ _STATEFUL_SET = UNSUPPORTED_SETUP.with_wording(
 
 def unsupported_setup_findings(survey: Survey) -> Iterator[Finding]:
     """Report the first host whose etcd is run by Kubernetes in a way that cannot be recovered with this inventory."""
-    # Beside a control plane, or any trace of a member, a StatefulSet is only one of the cluster's workloads.
-    has_member = any(node.containers or node.has_member_data or node.api_server for node in survey.nodes)
-    for node in survey.nodes:
-        if runtime_name_of(survey.fleet, node.host) != "static-pod" and _has_static_pod(survey, node):
-            yield UNSUPPORTED_SETUP.build_finding(node.name)
-            return
-        if node.pod_setup is PodSetup.STATEFUL_SET and not has_member and not list_runs(survey):
-            yield _STATEFUL_SET.build_finding(node.name)
-            return
-
-
-def _has_static_pod(survey: Survey, node: NodeFacts) -> bool:
-    own = own_container(survey, node)
-    if own is not None:
-        return _is_managed_by_kubelet(own)
-    if any(each.kind is SupervisorKind.ENGINE and each.name == "static-pod" for each in node.starters):
-        return False  # `wrong_runtime_findings` reports a pod that runs
-    return node.pod_setup in (PodSetup.STATIC_POD, PodSetup.UNSUPPORTED_ENGINE)
-
-
-def _is_managed_by_kubelet(container: Container) -> bool:
-    return any(manager.code == "kubelet" for manager in find_container_managers(container, ()))
+    if (pod := find_unsupported_pod(survey)) is not None:
+        host, setup = pod
+        yield (_STATEFUL_SET if setup is PodSetup.STATEFUL_SET else UNSUPPORTED_SETUP).build_finding(host)
 
 
 SUPERVISORS_UNKNOWN = FindingType(
@@ -794,7 +774,7 @@ def restart_policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
     own = container_with_proper_name(survey, node)
     if own is None or own.role is not None or not own.is_running or own.restart_policy not in ("no", ""):
         return
-    if _is_managed_by_kubelet(own):
+    if is_managed_by_kubelet(own):
         return  # with a policy, Docker and the kubelet would both restart it
     # An open run has removed the policy on purpose, and a unit (as with a quadlet) needs none.
     if not any(True for _ in node.open_run_dirs()) and not is_recreated_by_blockable_unit(node, own):
