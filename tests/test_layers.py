@@ -18,23 +18,14 @@ pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "fleetrecover"
 
+READERS = ("survey", "inventory", "remote")
+"""They read hosts and files. They lie below the layers that judge and plan, so that a survey knows nothing of plans."""
+
 LAYERS = (
-    *("__main__", "tasks", "cli", "report", "lab", "flows", "snapshots", "apply", "survey", "records"),
-    *(
-        "inventory",
-        "remote",
-        "checks",
-        "endings",
-        "planning",
-        "history",
-        "diagnosis",
-        "survivor",
-        "kubernetes",
-        "cluster",
-        "steps",
-        "runtime",
-        "shell",
-    ),
+    *("__main__", "tasks", "cli", "report", "lab", "flows", "snapshots", "apply", "records"),
+    *("checks", "endings", "planning", "history", "diagnosis"),
+    *READERS,
+    *("survivor", "kubernetes", "cluster", "steps", "runtime", "shell"),
     *(
         "facts",
         "systemd",
@@ -52,7 +43,7 @@ LAYERS = (
 )
 """From top to bottom. A layer imports only from itself and from those after it."""
 
-PURE = LAYERS[LAYERS.index("checks") : LAYERS.index("model") + 1]
+PURE = [layer for layer in LAYERS[LAYERS.index("checks") : LAYERS.index("model") + 1] if layer not in READERS]
 """The core: values in, values out."""
 
 
@@ -244,6 +235,10 @@ def core_with_helpers():
         pending = {other for module in pending for other in imports_of(module) & MODULES.keys()} - found
         pending -= set(modules_of("language", "__init__"))
     return found
+
+
+def test_the_core_imports_no_reader():
+    assert core_with_helpers() & set(modules_of(*READERS)) == set()
 
 
 def test_the_core_and_its_helpers_reach_no_process_clock_environment_or_file():

@@ -264,8 +264,6 @@ def _with_live_facts(node: NodeFacts, live_facts: NodeFacts) -> NodeFacts:
 
 
 def _with_permission_problem(node: NodeFacts, data: DataDir) -> NodeFacts:
-    from fleetrecover.diagnosis.advice import permission_advice  # noqa: PLC0415 - it loads every rule before the first query
-
     problem = Problem(
         FORBIDDEN,
         _(
@@ -273,7 +271,6 @@ def _with_permission_problem(node: NodeFacts, data: DataDir) -> NodeFacts:
             user=data.who,
             forbidden=data.forbidden,
         ),
-        permission_advice(data.who, node.name, data.no_engine),
     )
     return replace(node, log_problem=problem, db_problem=problem)
 

@@ -13,6 +13,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.instances import data_permission_findings
 from fleetrecover.errors import InputError, Refused, Unsupported
 from fleetrecover.etcd.config_file import MOST_BYTES
 from fleetrecover.facts import Container, Survey
@@ -166,7 +167,9 @@ def test_a_permission_error_is_reported_with_a_hint_to_use_sudo() -> None:
     assert node.log_problem is not None
     assert node.log_problem.kind == "forbidden"
     assert "op (uid 1000) is not root and may not read /var/lib/etcd" in node.log_problem.message
-    assert "sudo = true" in (node.log_problem.hint or "")
+    [finding] = data_permission_findings(surveys.survey(node), node)
+    assert "sudo = true" in finding.advice
+    assert "`op ALL=(root) ALL`" in finding.advice
 
 
 def test_data_in_the_container_is_not_looked_for_on_the_host() -> None:

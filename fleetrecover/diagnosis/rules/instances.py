@@ -25,7 +25,12 @@ from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import is_left_by_idle_restore, list_runs
 from fleetrecover.cluster.supervisors import find_unsupported_pod, is_managed_by_kubelet, is_recreated_by_blockable_unit
-from fleetrecover.diagnosis.advice import format_copy_data_out_line, missing_instance_advice, runtime_down_advice
+from fleetrecover.diagnosis.advice import (
+    format_copy_data_out_line,
+    missing_instance_advice,
+    node_permission_advice,
+    runtime_down_advice,
+)
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, finding_type_of
 from fleetrecover.diagnosis.result import RETURNED
 from fleetrecover.diagnosis.rules.disks import data_hidden_by_mount_findings
@@ -503,7 +508,7 @@ def data_permission_findings(survey: Survey, node: NodeFacts) -> Iterator[Findin
     problem = node.log_problem
     if problem is not None and problem.kind == FORBIDDEN:
         yield DATA_UNREADABLE.build_finding(
-            node.name, severity=_severity_by_health(node), problem=problem.message, advice=problem.hint or ""
+            node.name, severity=_severity_by_health(node), problem=problem.message, advice=node_permission_advice(node)
         )
 
 

@@ -37,7 +37,7 @@ SCRIPT = EtcdConfig.parse_for_reading(
     parse_docker_run_argv(["docker", "run", "--entrypoint=dumb-init", "kolla/etcd:1", "kolla_start"])
 )
 UNIT = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
-FORBIDDEN = Problem("forbidden", "the login user op may not read /var/lib/etcd", "sudo = true")
+FORBIDDEN = Problem("forbidden", "the login user op may not read /var/lib/etcd")
 
 
 def in_runtime(word: str) -> NodeFacts:
