@@ -129,7 +129,7 @@ LET_IN = 0.3
 INSIST = 2
 """How long a failing request is retried on the node itself, without a round trip for each try."""
 FRESH = 5.0
-"""The maximum age of what the next survey reuses: results that came with the lock or rarely change, and early connections."""
+"""How long a connection that was opened early is kept for its transport."""
 JUST_SEEN = 2.0
 """The maximum age of a look that is not repeated: at the nodes after locking without a prompt, or at the dead hosts."""
 LOADED_A_SECOND = 100_000_000

@@ -15,7 +15,6 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from types import TracebackType
@@ -38,8 +37,7 @@ from fleetrecover.shell import actions, probes
 from fleetrecover.shell.base import Action, parse_blocking_action
 from fleetrecover.shell.codes import REFUSALS
 from fleetrecover.shell.paths import DEFAULT_DATA, RunPaths, runs_root_for_absent_disk
-from fleetrecover.survey.cache import ReadCache
-from fleetrecover.survey.reader import NodeReader, map_results_to_commands
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.clock import utc_now_iso
 
 
@@ -156,7 +154,6 @@ class NodeLease:
         *,
         sleep: Callable[[float], None] = time.sleep,
         note: Callable[[str], None] = lambda _: None,
-        cache: ReadCache | None = None,
     ) -> None:
         self.transport = transport
         self.nodes = [node for node in nodes if node.is_accessible]
@@ -166,7 +163,6 @@ class NodeLease:
         self.token = holder.token
         self._sleep = sleep
         self._note = note
-        self._cache = cache  # cache for the next survey, whose probes are batched with taking the lock
         self._locked_hosts: list[Host] = []
         self._busy_checks: dict[str, Result] = {}  # by node: whether an earlier run's script was running at lock time
         self.is_uncontended = all(node.hold is None for node in nodes)
@@ -178,8 +174,7 @@ class NodeLease:
         try:
             # Lock the first node alone, so that of two simultaneous runs one gets it and the other locks nothing.
             self._lock_nodes(self.nodes[:1])
-            if len(self.nodes) > 1:  # a prefetch saves time only while other nodes are being locked
-                self._lock_nodes(self.nodes)
+            self._lock_nodes(self.nodes[1:])
             for host in self._locked_hosts:
                 self._threads.append(
                     threading.Thread(target=self._send_heartbeats, args=(host,), name=f"hold {host.name}", daemon=True)
@@ -223,44 +218,19 @@ class NodeLease:
 
     def _lock_nodes(self, nodes: Sequence[NodeFacts]) -> None:
         by_name = {node.name: node for node in nodes}
-        taken = {host.name for host in self._locked_hosts}
-
-        def lock_or_prefetch(host: Host) -> None:
-            if host.name not in taken:
-                self._lock_node(by_name[host.name], prefetch=len(nodes) > 1)
-            elif parse_blocking_action(self._busy_checks[host.name]) is None:
-                self._prefetch_next_survey(host)
-
-        outcomes = fan_out([node.host for node in nodes], lock_or_prefetch)
+        outcomes = fan_out([node.host for node in nodes], lambda host: self._lock_node(by_name[host.name]))
         for outcome in outcomes.values():
             if isinstance(outcome, RemoteError):
                 raise outcome
 
-    def _commands_to_prefetch(self, node: str) -> tuple[Command, ...]:
-        return self._cache.prefetcher.commands_to_refresh(node) if self._cache is not None else ()
-
-    def _prefetch_next_survey(self, host: Host) -> None:
-        """Prefetch the next survey's probes from a locked node. Errors are ignored here: the survey reports them."""
-        wanted, begun = self._commands_to_prefetch(host.name), time.time()
-        if self._cache is not None and wanted:
-            with suppress(RemoteError):
-                self._cache.prefetcher.store_prefetched(
-                    host.name, map_results_to_commands(wanted, self.transport.batch(host, wanted)), begun
-                )
-
-    def _lock_node(self, node: NodeFacts, *, prefetch: bool) -> None:
+    def _lock_node(self, node: NodeFacts) -> None:
         action = actions.acquire_lock(self.paths[node.name], asdict(self.holder), self.token)
         still = replace(
             actions.check_lock_held().guard_with_lock(self.paths[node.name].lock_dir, self.token), after_good=True
         )
         for __ in range(3):
-            wanted, begun = self._commands_to_prefetch(node.name) if prefetch else (), time.time()
-            result, in_use_guard, *prefetched = self._send_with_retries(node.host, action.command, still, *wanted)
+            result, in_use_guard = self._send_with_retries(node.host, action.command, still)
             if result.exit_code == 0:
-                if self._cache is not None and wanted and parse_blocking_action(in_use_guard) is None:
-                    self._cache.prefetcher.store_prefetched(
-                        node.name, map_results_to_commands(wanted, prefetched), begun
-                    )
                 self._locked_hosts.append(node.host)
                 self._busy_checks[node.name] = in_use_guard
                 return

@@ -154,15 +154,14 @@ def _record_jump_host_if_needed(written: WrittenInventory, fleet: Fleet, transpo
     Peer addresses are often private. The survey is kept for the recovery.
     """
     from fleetrecover.inventory.draft import render_inventory_toml
-    from fleetrecover.survey.collect import start_background_survey, take_survey
+    from fleetrecover.survey.collect import take_survey
     from fleetrecover.survey.second_opinion import format_gateway_setting
     from fleetrecover.util.files import write_private
 
-    start_background_survey(fleet, transport, written.cache)
     survey = take_survey(fleet, transport, cache=written.cache)
     hidden = [each.host for each in survey.sightings if each.ssh == "open"]
     if not hidden:
-        written.cache.prefetcher.background_survey = lambda: survey
+        written.cache.of_new_inventory = survey
         return False
     gateway, draft = format_gateway_setting(fleet, fleet.host(written.given)), written.draft
     rows = tuple(replace(row, gateway=gateway) if row.name in hidden else row for row in draft.rows)

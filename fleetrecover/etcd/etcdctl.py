@@ -53,12 +53,10 @@ class EndpointStatus:
     @property
     def is_alarm_free(self) -> bool:
         """Whether the status proves that no alarm is active."""
-        return status_reports_alarms(self.version) and not self.errors
-
-
-def status_reports_alarms(version: str) -> bool:
-    """Return whether that etcd version lists alarms among the errors of its status (v3rpc/maintenance.go)."""
-    return re.match(r"3\.([4-9]|\d\d)\.", version) is not None
+        lists_alarms = (
+            re.match(r"3\.([4-9]|\d\d)\.", self.version) is not None
+        )  # among its errors (v3rpc/maintenance.go)
+        return lists_alarms and not self.errors
 
 
 @dataclass(frozen=True)

@@ -184,19 +184,17 @@ def run_flow[P, R](flow: Flow[P, R], env: Environment) -> R:
     agreed = replace(agreed, losses=flow.list_losses(agreed))
     flow.confirm(agreed)
 
-    # If a second survey will follow, its probes can travel with the requests for the locks, which saves a round trip.
-    prefetch = None if _is_survey_still_fresh(flow, surveyed_at) else flow.cache
     # A host that cannot be locked must not stop the others. A plan with a step there is refused.
     lockable = [
         node for node in agreed.survey.nodes if not cannot_write_run_files(node) or node.run_dir(agreed.run) is not None
     ]
-    with lock_nodes(env, lockable, agreed.run, prefetch) as lock:
+    with lock_nodes(env, lockable, agreed.run) as lock:
         # The nodes can change until they are locked: during the prompt, or by the run that held the lock before.
         if _is_survey_still_fresh(flow, surveyed_at) and lock.is_uncontended:
             fresh: Observation[P] | NothingToDo[R] = agreed
         else:
             if flow.cache is not None:  # a dead host may have come back for the nodes alone
-                flow.cache.mark_outdated(agreed.survey)
+                flow.cache.outdated = agreed.survey
             fresh = flow.survey_and_plan(agreed)
         if isinstance(fresh, NothingToDo):
             return fresh.result
@@ -299,8 +297,8 @@ def _name_operator() -> str:
     return f"{os.environ.get('SUDO_USER') or getpass.getuser()}@{socket.gethostname()}"
 
 
-def lock_nodes(env: Environment, nodes: Sequence[NodeFacts], run: str, cache: ReadCache | None = None) -> NodeLease:
-    """Return the lock on the accessible ones of these nodes. `cache` is the cache of the survey that follows."""
+def lock_nodes(env: Environment, nodes: Sequence[NodeFacts], run: str) -> NodeLease:
+    """Return the lock on the accessible ones of these nodes."""
     return NodeLease(
         env.transport,
         nodes,
@@ -308,7 +306,6 @@ def lock_nodes(env: Environment, nodes: Sequence[NodeFacts], run: str, cache: Re
         build_lock_holder(run),
         sleep=env.sleep,
         note=env.events.note,
-        cache=cache,
     )
 
 

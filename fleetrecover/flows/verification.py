@@ -16,7 +16,6 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.plan import Plan
 from fleetrecover.steps import AddMember, RemoveMember, SeedData, UpdateMember
-from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.hashes import collect_member_hashes
 
@@ -26,17 +25,14 @@ def verify_cluster(
     transport: Transport,
     expected: Callable[[Survey], Expectation] | None = None,
     fresh_survey: Survey | None = None,
-    cache: ReadCache | None = None,
 ) -> tuple[Survey, Verification]:
     """Survey the cluster and check it against `expected`. By default, every host must be a member.
 
-    `fresh_survey` is a survey that was just taken, to use instead of a new one. Its `cache` may already have the hashes.
+    `fresh_survey` is a survey that was just taken, to use instead of a new one.
     """
     survey = fresh_survey if fresh_survey is not None else take_survey(fleet, transport, logs=False)
     wanted = (expected or expect_all_hosts_as_members)(survey)
-    return survey, run_verification_checks(
-        survey, collect_member_hashes(survey, transport, wanted.proof, cache), wanted
-    )
+    return survey, run_verification_checks(survey, collect_member_hashes(survey, transport, wanted.proof), wanted)
 
 
 # --- the scope of the final survey ---

@@ -62,7 +62,7 @@ class SnapshotFinder:
     local: Path | None = None
     survey: Survey | None = None
     _: KW_ONLY
-    cache: ReadCache | None = None  # that survey's, which may have listed the nodes
+    cache: ReadCache | None = None
     choose: Callable[[Latest], SnapshotRow] = refuse_unknown_order  # between two that may be the latest
 
     def find_and_fetch(

@@ -429,17 +429,13 @@ class HostStore:
 
     def _list_in_time(self) -> commands.SnapshotDirectory:
         """A dead mount never answers. It is waited for once, and only briefly if the cluster has data without it."""
-        reader = NodeReader(self.host, self.transport, self.cache.prefetcher.pop_extra_results(self.host.name))
-        brief = commands.glance_at_snapshot_dir(self.directory)
-        probes = [commands.list_snapshot_dir(self.directory, self.only, heads=bool(self.only), with_kept=True)]
-        if self.above is not None:
-            probes = [brief]
-        elif brief.command in reader.ahead and not self.only:  # it came with the survey
-            probes.insert(0, brief)
+        if self.above is None:
+            probe = commands.list_snapshot_dir(self.directory, self.only, heads=bool(self.only), with_kept=True)
+        else:
+            probe = commands.glance_at_snapshot_dir(self.directory)
         key = (self.host.name, self.directory)
-        for probe in probes:
-            if self.cache.stalled.get(key, 0) >= probe.command.timeout:
-                continue
+        if self.cache.stalled.get(key, 0) < probe.command.timeout:
+            reader = NodeReader(self.host, self.transport)
             [result] = reader.run_batch([probe])
             if result.exit_code != TIMED_OUT:
                 return reader.parse(probe, result)

@@ -12,11 +12,10 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.salvage import DatabaseDamage, Salvaged
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.facts import ContentComparison, DataCheck, Definition, NodeFacts, Sighting, Survey
-from fleetrecover.model import Command, Host, Result, Transport
+from fleetrecover.model import Command, Result
 from fleetrecover.remote import Policy
 from fleetrecover.shell import probes
 from fleetrecover.shell.base import Probe
-from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import IMAGES, NodeReader, file_time_probes
 from fleetrecover.util.signals import scratch_directory
 
@@ -47,10 +46,9 @@ class ReadCache:
     Files count as unchanged if their number, sizes and times are the same. A file written just before it was read is
     not cached, because it may have been written again within one tick of the node's clock.
 
-    The `prefetcher`, `hooks` and `hints` serve the same surveys, so they are passed along with the cache.
+    The `hooks` and `hints` serve the same surveys, so they are passed along with the cache.
     """
 
-    prefetcher: Prefetcher = field(default_factory=Prefetcher)
     hooks: SurveyHooks = field(default_factory=SurveyHooks)
     hints: HostHints = field(default_factory=HostHints)
 
@@ -65,6 +63,7 @@ class ReadCache:
     attached: Any = None  # the `Attachments` of the latest snapshot, once they are read
     silent: dict[str, Sighting] = field(default_factory=dict)  # the addresses that the nodes found silent
     outdated: Survey | None = None  # the next survey tries its silent addresses again
+    of_new_inventory: Survey | None = None  # `recover --from` has just taken it, and begins with it
     _marks: dict[str, Bookmark] = field(default_factory=dict)
     _data: dict[str, tuple[str, str, bytes, NodeFacts]] = field(default_factory=dict)
     _images: dict[tuple[str, Command], Result] = field(default_factory=dict)
@@ -80,15 +79,6 @@ class ReadCache:
                     self._downloads[key] = download(cleanup.enter_context(scratch_directory()))
                     weakref.finalize(self, cleanup.pop_all().close)
             return cast(T, self._downloads[key])
-
-    def make_reader(self, host: Host, transport: Transport) -> NodeReader:
-        """Return a node's reader for a new survey, with the results that are already there."""
-        return self.prefetcher.make_reader(host, transport, self.hints.awaited.get(host.name))
-
-    def mark_outdated(self, survey: Survey) -> None:
-        """Note that time has passed since `survey`. The next one reads everything again, but does not test the programs."""
-        self.outdated = survey
-        self.prefetcher.reuse_program_results()
 
     def bookmark(self, name: str) -> Bookmark:
         """Return where the reading of a node's WAL ended."""

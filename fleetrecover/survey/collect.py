@@ -31,7 +31,6 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.remote.fanout import Lookout
-from fleetrecover.shell.snapshots import glance_at_snapshot_dir
 from fleetrecover.survey.addresses import discover_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.cache import ReadCache
@@ -83,25 +82,10 @@ def take_survey(
     need.
 
     Members that may be electing a leader are queried again for a few election timeouts. Data that is in `cache` and
-    has not changed is not read again.
+    has not changed is not read again. The hosts that answer are surveyed while the others are waited for, and the
+    survey starts over if one of those answers too.
     """
     cache = cache or ReadCache()
-    await_survey, cache.prefetcher.background_survey = cache.prefetcher.background_survey, None
-    if await_survey is not None:
-        return await_survey()
-    return _take_fresh_survey(fleet, transport, cache, logs=logs, sleep=sleep, clock=clock)
-
-
-def _take_fresh_survey(
-    fleet: Fleet,
-    transport: Transport,
-    cache: ReadCache,
-    *,
-    logs: bool = True,
-    sleep: Callable[[float], None] = time.sleep,
-    clock: Callable[[], float] = time.monotonic,
-) -> Survey:
-    """Survey the hosts that answer while the others are waited for, and start over if one of those answers too."""
     lookout: Lookout[NodeFacts] = Lookout()
 
     def read_nodes() -> Survey:
@@ -257,23 +241,6 @@ def find_just_started_nodes(survey: Survey) -> frozenset[str]:
     return frozenset(node.name for node in survey.nodes if has_just_started(node))
 
 
-def start_background_survey(fleet: Fleet, transport: Transport, cache: ReadCache) -> None:
-    """Start a survey in the background. The next `take_survey` with the same `cache` returns it.
-
-    The nodes then respond while the rest of the program is imported, which takes about as long. Their snapshots are
-    listed too, because they will be needed if quorum is lost.
-    """
-    cache.prefetcher.extra_probes = (glance_at_snapshot_dir(fleet.etcd.snapshots),)
-
-    def run_survey() -> Survey:
-        try:
-            return _take_fresh_survey(fleet, transport, cache)
-        finally:
-            cache.prefetcher.extra_probes = ()
-
-    cache.prefetcher.background_survey = start_in_background(run_survey)
-
-
 def _refresh_etcd_status(survey: Survey, transport: Transport, only: Set[str] | None = None) -> Survey:
     """Query the status of every running etcd again, or of those in `only`. All other facts are kept."""
     fleet = survey.fleet
@@ -294,10 +261,12 @@ def _refresh_etcd_status(survey: Survey, transport: Transport, only: Set[str] | 
 def _read_all_nodes(
     fleet: Fleet, transport: Transport, logs: bool, cache: ReadCache, lookout: Lookout[NodeFacts]
 ) -> Survey:
-    readers = {host.name: cache.make_reader(host, transport) for host in fleet.hosts}
+    readers = {
+        host.name: NodeReader(host, transport, policy=cache.hints.awaited.get(host.name)) for host in fleet.hosts
+    }
 
     def read_node_instances(host: Host) -> NodeFacts:
-        node = read_instances(fleet, readers[host.name], cache, logs=logs)
+        node = read_instances(fleet, readers[host.name], cache)
         if cache.hooks.on_instances is not None:
             cache.hooks.on_instances(node)
         return node
@@ -334,9 +303,8 @@ def _read_all_nodes(
                 *filter(None, [notable_log_lines_probe(fleet, node)]),
                 *prerequisite_probes(fleet, host, own_container_in_fleet(fleet, node)).values(),
                 *data_users_probes(fleet, node, places),
-                *cache.prefetcher.extra_probes,
             )
-            reader.prefetch([*soon, *probes_to_prefetch(fleet, reader, node, places)])
+            reader.prefetch([*soon, *probes_to_prefetch(fleet, node, places)])
             seen = collect_host_environment(fleet, reader, read_own_member(cache), peers)
             seen = collect_failure_causes(
                 fleet, reader, collect_prerequisites(fleet, reader, seen, own_container_in_fleet(fleet, node))
@@ -344,9 +312,8 @@ def _read_all_nodes(
             seen = drop_foreign_supervisors(fleet, reader, seen, identities[host.name])
             seen = collect_data_users(fleet, reader, collect_symptoms(fleet, reader, seen), places)
         else:
-            reader.prefetch(probes_to_prefetch(fleet, reader, node, places))
+            reader.prefetch(probes_to_prefetch(fleet, node, places))
             seen = read_own_member(None)
-        cache.prefetcher.record_sent_commands(reader, logs=logs)
         return seen
 
     second = probe_hosts([host for host in fleet.hosts if host.name in identified_nodes], read_node_details)

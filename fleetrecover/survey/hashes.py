@@ -1,6 +1,5 @@
 """Read the content hash of every healthy member, at one revision. Read-only."""
 
-from collections.abc import Sequence
 from dataclasses import replace
 from enum import Enum, auto
 from functools import partial
@@ -8,7 +7,6 @@ from functools import partial
 from fleetrecover.cluster.members import (
     split_hosts_by_quorum_hash,
 )
-from fleetrecover.cluster.versions import etcd_version_of
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import HashKV
 from fleetrecover.facts import Hashes, KeyComparison, NodeFacts, Proof, Survey
@@ -17,11 +15,10 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.shell import bump
 from fleetrecover.shell.etcdctl import Etcdctl
-from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.contents import compare_keys
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.status import find_running_etcd, probes_after_restart
+from fleetrecover.survey.status import find_running_etcd
 
 FUTURE = "future revision"
 """Part of etcd's error for a revision that it does not have yet (mvcc.ErrFutureRev)."""
@@ -42,18 +39,7 @@ class _NoHash(Enum):
 _Answers = dict[str, HashKV | _NoHash]
 
 
-def prepare_verification_batch(cache: ReadCache, before: Survey, hosts: Sequence[str]) -> None:
-    """Make the next survey without logs query each of these hosts in one batch, including its current hash."""
-    cache.prefetcher.extra_probes = ()
-    for name in hosts:
-        asked = probes_after_restart(before, name, etcd_version_of(before, before.node(name)))
-        cache.prefetcher.set_next_survey_commands(name, asked)
-        cache.prefetcher.extra_probes += asked[-1:]
-
-
-def collect_member_hashes(
-    survey: Survey, transport: Transport, proof: Proof | None = None, cache: ReadCache | None = None
-) -> Hashes | None:
+def collect_member_hashes(survey: Survey, transport: Transport, proof: Proof | None = None) -> Hashes | None:
     """Return `hashkv` of every healthy member at the highest revision that any of them had in the survey.
 
     A member that lacks that revision is queried again after a linearizable read, which makes it apply everything
@@ -67,11 +53,7 @@ def collect_member_hashes(
     """
     if not survey.healthy_nodes:
         return None
-    readers = {}
-    for node in survey.healthy_nodes:
-        readers[node.name] = NodeReader(
-            node.host, transport, cache.prefetcher.pop_extra_results(node.name) if cache else {}
-        )
+    readers = {node.name: NodeReader(node.host, transport) for node in survey.healthy_nodes}
     ask = partial(_hash_members, survey, readers)
 
     revision = max(serving.revision for serving in survey.healthy_statuses)
@@ -177,8 +159,6 @@ def _query_member_hash(
     ctl = runtime_of(fleet, node.host).etcdctl(container)
     read_probe, hash_probe = ctl.query_health(), ctl.hash_keys(revision) if of_keys else ctl.hashkv(revision)
     try:
-        if ctl.hashkv(0).command in reader.ahead and (known := _query_hash_if_current(reader, ctl, revision)):
-            return known
         [hashed] = reader.run_batch([hash_probe])
         if COMPACTED in hashed.error_text + hashed.text and not of_keys:
             return _query_hash_if_current(reader, ctl, revision) or _NoHash.COMPACTED

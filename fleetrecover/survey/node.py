@@ -59,15 +59,13 @@ from fleetrecover.util.secrets import register_secrets
 from fleetrecover.util.text import is_path_inside
 
 
-def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: bool) -> NodeFacts:
+def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache) -> NodeFacts:
     """Read a node's identity, its runtime, its etcd instances and the programs that it lacks."""
     machine, rt = probes.read_machine_identity(), runtime_of(fleet, reader.host)
     version = rt.version()
     listing = rt.listing(configured_instance_name(fleet, reader.host))
-    before = reader.since or time.time()
-    if reader.since is None:
-        reader.prefetch_commands(cache.prefetcher.expected_commands(reader.host.name, logs=logs))
     programs = node_programs.find_missing_programs()
+    before = time.time()
     results = reader.run_batch([machine, version, listing, programs])
     after = time.time()
     who, machine_problem = reader.try_parse(machine, results[0])
@@ -162,12 +160,10 @@ def _listing_and_status_probes(
 
 
 def probes_to_prefetch(
-    fleet: Fleet, reader: NodeReader, node: NodeFacts, data_and_wal_dirs: tuple[str, str] | None
+    fleet: Fleet, node: NodeFacts, data_and_wal_dirs: tuple[str, str] | None
 ) -> tuple[Probe[Any], ...]:
-    """Return the listing and status probes, and also `probes_needing_leader` unless the status is already prefetched."""
-    begin = _listing_and_status_probes(fleet, node, data_and_wal_dirs)
-    known = not begin or begin[-1].command in reader.ahead
-    return begin if known else (*begin, *probes_needing_leader(fleet, node))
+    """Return the listing and status probes, followed by the `probes_needing_leader`."""
+    return *_listing_and_status_probes(fleet, node, data_and_wal_dirs), *probes_needing_leader(fleet, node)
 
 
 def read_member(

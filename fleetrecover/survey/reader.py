@@ -18,11 +18,6 @@ from fleetrecover.shell.node_programs import filter_required_programs
 from fleetrecover.util.parsing import parse_or_raise_format_error
 
 IMAGES = "images"
-VERSION = "cli-version"
-BESIDE = (VERSION, "programs", "certificates", "peer-ports", "local-addresses")
-"""Probes whose result does not depend on whether etcd runs, or is more accurate while it does."""
-STEADY = (*BESIDE, "starters", "recent-log")
-"""Probes whose results a second survey reuses if it immediately follows the first."""
 DATA = (
     "read-keys",
     "value-page",
@@ -48,18 +43,12 @@ class NodeReader:
     """Runs probes on one node, retries them if the connection fails, and parses the results.
 
     - `ahead` has prefetched results, which came with another batch to save a round trip. Each is used once.
-    - `asked` has every command that was sent, in order.
-    - `since` is the Unix time at which the first results in `ahead` were requested.
-    - `steady` has the results of the STEADY probes.
     - `policy` says how long a lost node is waited for.
     """
 
     host: Host
     transport: Transport
     ahead: dict[Command, Result] = field(default_factory=dict, compare=False)
-    asked: dict[Command, None] = field(default_factory=dict, compare=False)
-    since: float | None = field(default=None, compare=False)
-    steady: dict[Command, Result] = field(default_factory=dict, compare=False)
     _: KW_ONLY
     policy: Policy | None = field(default=None, compare=False)
 
@@ -76,19 +65,15 @@ class NodeReader:
 
     def prefetch(self, wanted: Sequence[Probe[Any]]) -> None:
         """Prefetch the results of these probes in one batch."""
-        self.prefetch_commands([probe.command for probe in wanted])
-
-    def prefetch_commands(self, wanted: Sequence[Command]) -> None:
-        commands = [command for command in wanted if command not in self.ahead]
+        commands = [probe.command for probe in wanted if probe.command not in self.ahead]
         if commands:
             self._send_commands(commands)
 
     def _send_commands(self, commands: Sequence[Command]) -> None:
-        self.asked.update(dict.fromkeys(commands))
         results = (self.policy or PROBE_POLICY).run(lambda: self.transport.batch(self.host, commands))
-        found = map_results_to_commands(commands, results)
-        self.ahead.update(found)
-        self.steady.update({command: result for command, result in found.items() if command.name in STEADY})
+        for command, result in zip(commands, results, strict=False):
+            if result.exit_code != NOT_RUN:
+                self.ahead[command] = result
 
     def read[T](self, probe: Probe[T]) -> T:
         """Run one probe and return its value. Raises RemoteError; OddAnswer is also a FormatError."""
@@ -151,11 +136,6 @@ def _missing_program_error(host: Host, names: Sequence[str]) -> MissingProgram:
     return MissingProgram(
         host.name, reason, hint=_("install {programs}, then run the same command again", programs=programs)
     )
-
-
-def map_results_to_commands(commands: Sequence[Command], results: Sequence[Result]) -> dict[Command, Result]:
-    """Return the results by command, without the commands that were skipped."""
-    return {c: r for c, r in zip(commands, results, strict=False) if r.exit_code != NOT_RUN}
 
 
 def file_time_probes(root: str, wal_dir: str) -> tuple[Probe[Any], ...]:

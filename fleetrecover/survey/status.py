@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover.cluster.instances import own_container_in_fleet
-from fleetrecover.etcd.etcdctl import EndpointStatus, status_reports_alarms
+from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import (
     AWAITS_QUORUM,
@@ -64,24 +64,6 @@ def probes_after_status(fleet: Fleet, reader: NodeReader, node: NodeFacts, statu
     ctl = runtime_of(fleet, node.host).etcdctl(container)
     return *_health_and_member_probes(ctl), *(
         () if endpoint.is_alarm_free else (ctl.list_alarms().only_after_success(),)
-    )
-
-
-def probes_after_restart(survey: Survey, name: str, version: str) -> tuple[Probe[Any], ...]:
-    """Return the probes for a node once its own etcd runs again, with the hash last; empty if it has no known etcd."""
-    node = survey.node(name)
-    own = own_container_in_fleet(survey.fleet, node)
-    if own is None:
-        return ()
-    rt = runtime_of(survey.fleet, node.host)
-    ctl = rt.etcdctl(own)
-    alarms = () if status_reports_alarms(version) else (ctl.list_alarms().only_after_success(),)
-    return (
-        rt.version(),
-        ctl.query_status(),
-        *_health_and_member_probes(ctl),
-        *alarms,
-        ctl.hashkv(0).only_after_success(),
     )
 
 

@@ -10,16 +10,13 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.apply import lease as h
-from fleetrecover.errors import Held, Refused, StoppedPartWay, Unreachable
+from fleetrecover.errors import Held, Refused, StoppedPartWay
 from fleetrecover.facts import Lease, NodeFacts
 from fleetrecover.flows import session
-from fleetrecover.shell import actions, probes
-from fleetrecover.shell.base import BUSY, NOT_RUN
+from fleetrecover.shell import actions
+from fleetrecover.shell.base import BUSY
 from fleetrecover.shell.codes import NOT_OURS
-from fleetrecover.shell.node_programs import find_missing_programs
 from fleetrecover.shell.paths import RunPaths
-from fleetrecover.survey.cache import ReadCache
-from fleetrecover.survey.reader import NodeReader
 from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed
 
@@ -55,75 +52,6 @@ def held(answers: Mapping[str, object], **more: object) -> tuple[list[str], list
     ):
         pass
     return [asked.name for asked in transport.asked], notes, slept
-
-
-def test_probes_for_the_next_survey_are_sent_with_the_lock_request() -> None:
-    """What each node was asked before is asked in one go with its hold: the next look begins with the answers."""
-    names, memory, probe = ("etcd1", "etcd2"), ReadCache(), probes.read_machine_identity()
-    transport = FakeTransport({name: {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"} for name in names})
-    nodes = [surveys.node(1), surveys.node(2)]
-    for node in nodes:
-        reader = NodeReader(node.host, transport)
-        reader.prefetch([probe])
-        memory.prefetcher.record_sent_commands(reader, logs=True)
-    with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
-        asked = len(transport.asked)
-        for node in nodes:
-            assert list(memory.make_reader(node.host, transport).ahead) == [probe.command]
-            assert not memory.make_reader(node.host, transport).ahead, "they are given out once"
-    assert len([each for each in transport.asked[:asked] if each.name == probe.command.name]) == 2 * len(names)
-
-
-def surveyed_long_ago(monkeypatch, **answers):
-    """Return a transport, and the cache of a survey of etcd1 whose results are too old to be reused."""
-    locking = {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"}
-    transport, memory = FakeTransport({"etcd1": locking | answers, "etcd2": locking}), ReadCache()
-    reader = NodeReader(surveys.node(1).host, transport)
-    reader.run_batch([probes.read_machine_identity(), find_missing_programs()])
-    with monkeypatch.context() as earlier:
-        earlier.setattr("time.monotonic", lambda: -2 * limits.FRESH)
-        memory.prefetcher.record_sent_commands(reader, logs=True)
-    assert reader.steady
-    transport.asked.clear()
-    return transport, memory
-
-
-def test_nothing_is_prefetched_from_the_only_reachable_node(monkeypatch) -> None:
-    """A request of its own would come before the survey's wait for the silent hosts, instead of during it."""
-    transport, memory = surveyed_long_ago(monkeypatch)
-    nodes = [surveys.node(1), NodeFacts(surveys.node(2).host, reachable=False)]
-    with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
-        assert [each.name for each in transport.asked] == ["take-hold", "still-held"]
-        assert not memory.make_reader(nodes[0].host, transport).ahead
-
-
-@pytest.mark.parametrize(("answer", "reused"), [("x", ["programs"]), (failed(1), [])])
-def test_only_the_test_of_the_programs_outlasts_the_prompt(monkeypatch, answer, reused) -> None:
-    transport, memory = surveyed_long_ago(monkeypatch, programs=answer)
-    memory.mark_outdated(surveys.survey(node := surveys.node(1)))
-    assert [each.name for each in memory.make_reader(node.host, transport).ahead] == reused
-
-
-def test_a_probe_that_the_prefetch_skipped_is_not_answered_with_an_old_result(monkeypatch) -> None:
-    transport, memory = surveyed_long_ago(monkeypatch, programs=["x", NOT_RUN])
-    nodes = [surveys.node(1), surveys.node(2)]
-    with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
-        assert list(memory.make_reader(nodes[0].host, transport).ahead) == [probes.read_machine_identity().command]
-
-
-@pytest.mark.parametrize(
-    "answers",
-    [
-        {"machine": ["x", Unreachable("etcd1", "connection reset")]},
-        {"still-held": [failed(BUSY, "busy: copy, at most 3000 s more\n"), 0]},
-    ],
-    ids=["the prefetch fails", "a command of an earlier run was still changing the node"],
-)
-def test_the_first_node_is_read_again_without_a_usable_prefetch(monkeypatch, answers) -> None:
-    transport, memory = surveyed_long_ago(monkeypatch, **answers)
-    nodes = [surveys.node(1), surveys.node(2)]
-    with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), sleep=lambda _: None, cache=memory):
-        assert not memory.make_reader(nodes[0].host, transport).ahead
 
 
 @pytest.mark.parametrize(

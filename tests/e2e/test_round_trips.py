@@ -18,7 +18,7 @@ from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 
-MOST = 30
+MOST = 37
 """Round trips of a reseed. A poll counts once, and so does reading a database level by level."""
 FOR_THE_BUMP = 16
 """Additional round trips of a revision bump: two more boots, and the patch with its read-back."""

@@ -154,7 +154,6 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     for module in (observe, restore):
         yield module, "generate_run_id", lambda *_: RUN
         yield module, "utc_now_iso", lambda: NOW
-    yield fleetrecover.survey.collect, "start_background_survey", lambda *_: None
     yield observe, "survey_until_settled", lambda fleet, transport, *_: settled(fleet, transport, lambda _s: None)
     yield observe, "read_survivor_work_dir", lambda *_: situation.work_dir
     for module in (undo, clean):

@@ -21,7 +21,6 @@ from fleetrecover.records import documents
 from fleetrecover.records.journal import Journal
 from fleetrecover.report.support import build_support_files
 from fleetrecover.report.terminal import SafeConsole
-from fleetrecover.survey import collect
 from tests.language.test_commands import english_in
 from tests.worlds.builders import serving, wiped
 from tests.worlds.harness import exchanged
@@ -51,7 +50,6 @@ def terminal(tmp_path: Path) -> Iterator[Terminal]:
         patch.setenv("FLEETRECOVER_STATE", str(tmp_path))
         patch.setattr(loader, "load_fleet", lambda _path: world.fleet)
         patch.setattr(context, "connect_to_hosts", lambda *_: nullcontext(world))
-        patch.setattr(collect, "start_background_survey", lambda *_: None)
         patch.setattr(
             session, "lock_nodes", lambda *_: nullcontext(SimpleNamespace(token="token", is_uncontended=True))
         )

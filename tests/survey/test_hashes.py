@@ -12,8 +12,7 @@ from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
 from fleetrecover.diagnosis.verification import expect_all_hosts_as_members, run_verification_checks
 from fleetrecover.facts import Hashes, Proof, Survey
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.survey.cache import ReadCache
-from fleetrecover.survey.hashes import collect_member_hashes, prepare_verification_batch
+from fleetrecover.survey.hashes import collect_member_hashes
 from tests.diagnosis.builders import healthy_survey
 
 REVISIONS = {"n1": 41, "n2": 40, "n3": 41}
@@ -137,20 +136,6 @@ def test_a_member_that_differs_from_an_agreeing_quorum_is_marked_for_repair(revi
     survey = apply_hash_comparison(seen({"n1": 41, "n2": 41, "n3": revision}), found, None)
     assert [node.name for node in survey.nodes if node.damage] == ["n3"] * replaced
     assert (diagnose(survey, RecoverOptions()).remedy is Remedy.REPAIR) is replaced
-
-
-@pytest.mark.parametrize(("surveyed", "more"), [(41, 0), (40, 3)])
-def test_prefetched_hashes_are_used_unless_there_was_a_write_since(surveyed: int, more: int) -> None:
-    survey, memory = seen(dict.fromkeys(REVISIONS, surveyed)), ReadCache()
-    etcds: Any = Etcds(dict.fromkeys(REVISIONS, 41))
-    prepare_verification_batch(memory, survey, list(REVISIONS))
-    for node in survey.nodes:
-        reader = memory.make_reader(node.host, etcds)
-        reader.prefetch_commands(memory.prefetcher.expected_commands(node.name, logs=False)[-1:])
-        memory.prefetcher.record_sent_commands(reader, logs=False)
-    found = collect_member_hashes(survey, etcds, None, memory)
-    assert found is not None
-    assert (set(found.found.values()), len(etcds.asked)) == ({(7, -1)}, 3 + more)
 
 
 def test_members_with_and_without_hashkv_are_all_compared_by_their_keys() -> None:

@@ -12,7 +12,7 @@ import pytest
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.survey.cache import ReadCache
-from fleetrecover.survey.collect import start_background_survey, take_survey
+from fleetrecover.survey.collect import take_survey
 from tests.etcd.writers import WalWriter, etcd_db, put
 from tests.fakes.counting import Counting, in_series
 from tests.fakes.transport import Answer, FakeTransport, Reply
@@ -95,7 +95,7 @@ def test_unchanged_files_are_not_read_again(look: Look, tmp_path: Path) -> None:
     again, waited = look(cache=cache)
     for before, now in zip(first.nodes, again.nodes, strict=True):
         assert (now.log, now.db, now.signs, now.made) == (before.log, before.db, before.signs, before.made)
-    assert len(waited) == 1, waited
+    assert len(waited) == 2, waited  # the instances, and then the rest with the stamps
     writer = WalWriter(node_id=2, cluster_id=9).open()
     writer.entry(2, 1, put("k"))
     writer.entry(2, 2, put("k"))
@@ -104,17 +104,6 @@ def test_unchanged_files_are_not_read_again(look: Look, tmp_path: Path) -> None:
     (tmp_path / "2/member/wal" / name).write_bytes(content)
     changed, _ = look(cache=cache)
     assert [node.log.last.index for node in changed.nodes if node.log] == [1, 2, 1]
-
-
-def test_a_prefetched_survey_is_used_only_once() -> None:
-    """The rest of the program is imported meanwhile. The one after it asks anew."""
-    fleet, cache = Fleet("prod", HOSTS), ReadCache()
-    transport = FakeTransport({host.name: sound(number) for number, host in enumerate(HOSTS, 1)})
-    start_background_survey(fleet, transport, cache)
-    assert [node.reachable for node in take_survey(fleet, transport, cache=cache).nodes] == [True] * 3
-    asked = len(transport.asked)
-    take_survey(fleet, transport, cache=cache)
-    assert len(transport.asked) > asked
 
 
 @pytest.mark.parametrize(

@@ -155,7 +155,7 @@ def as_surveyed(survey: Survey, _transport: World) -> Survey:
     return survey
 
 
-def hashes_of(survey: Survey, transport: World, proof: Proof | None = None, _memory: object = None) -> Hashes | None:
+def hashes_of(survey: Survey, transport: World, proof: Proof | None = None) -> Hashes | None:
     """What hashkv of each member says at the highest revision of all, once each has applied what is decided."""
     seen = {node.name for node in survey.nodes if node.reachable}
     asked = [host for host in transport.hosts if host.name in seen and _healthy(transport, host.name)]

@@ -412,11 +412,7 @@ def _recover_and_print_report(
     primaries: Sequence[str],
     written: WrittenInventory | None,
 ) -> None:
-    with open_fleet_with_cache(written) as (fleet, transport, surveyed):
-        cache = surveyed or ReadCache()
-        if surveyed is None:
-            collect.start_background_survey(fleet, transport, cache)
-        # The lazy imports of what follows run while the nodes respond.
+    with open_fleet_with_cache(written) as (fleet, transport, cache):
         env = build_recover_environment(fleet, transport, yes, cache=cache, primaries=primaries)
         is_attended = yes is None and saved_plan is None and not settings.json and sys.stdin.isatty()
         report = recover_interactively(env, options) if is_attended else flow.recover(env, options, agreed=saved_plan)

@@ -57,7 +57,6 @@ lazy from fleetrecover.snapshots.prune import Pruning
 lazy from fleetrecover.snapshots.save import SavedSnapshot, save_snapshot, stream_snapshot
 lazy from fleetrecover.snapshots.schedule_options import ScheduleOptions
 lazy from fleetrecover.survey import collect
-lazy from fleetrecover.survey.cache import ReadCache
 
 app = typer.Typer(
     help=_("List, save, restore and schedule snapshots."),
@@ -257,9 +256,6 @@ def restore(
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
     names, moment = build_recover_options(dead, None).dead, parse_moment_option(at, "--at")
     with open_fleet() as (fleet, transport):
-        cache = ReadCache()
-        collect.start_background_survey(fleet, transport, cache)
-        # The lazy imports of what follows run while the nodes respond.
         wanted = RestoreOptions(
             snapshot=snapshot,
             dead=names,
@@ -287,7 +283,6 @@ def restore(
             settings.build_progress_reporter(fleet),
             confirm,
             report_transfer_progress,
-            prefetcher=cache.prefetcher,
             choose_snapshot=partial(ask_which_is_latest, options=replace(wanted, dry_run=dry_run), yes=yes),
         )
         if dry_run:

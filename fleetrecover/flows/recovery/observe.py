@@ -334,7 +334,10 @@ def survey_until_settled(
     timeouts, and a leader steps down after one. Likewise, an unhealthy member that is ahead of the live cluster may
     just have advanced during the survey.
     """
-    survey = take_survey(fleet, transport, cache=cache)
+    cache = cache or ReadCache()
+    # Another survey would wait for the dead hosts once more.
+    survey = cache.of_new_inventory or take_survey(fleet, transport, cache=cache)
+    cache.of_new_inventory = None
     timeout = longest_election_timeout(survey)
     for pause in (timeout, timeout + 1.0):
         before = positions_of_nodes_maybe_ahead(survey)

@@ -85,7 +85,6 @@ class Replanner:
             return None
         applied, is_rebuilding = current.plan, current.is_rebuilding(latest_survey)
         options = _options_after_failures(applied, options, failed, is_rebuilding=is_rebuilding)
-        self.env.cache.prefetcher.extra_probes = ()
         try:
             if is_rebuilding:
                 survey, diagnosis, plan = self.survey_and_replan(

@@ -96,7 +96,6 @@ from fleetrecover.steps import (
     Step,
 )
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.hashes import prepare_verification_batch
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.util.text import join_host_messages
 
@@ -343,7 +342,6 @@ class RecoveryRun:
         """Choose the survivor again, now that every etcd is stopped and its log is final. `agreed` is the confirmed
         choice.
         """
-        self.env.cache.prefetcher.note_etcd_stopped()
         # The fence can make less seem enough: an instance that it created could be started, and a final WAL can complete
         # a proof. The run still does what was confirmed.
         survey, diagnosis, fresh = self._plan_again_with_options(plan, with_confirmed_choices(self.options, plan))
@@ -583,7 +581,6 @@ class RecoveryRun:
     ) -> tuple[Survey, Verification]:
         """Verify that `hosts` are healthy members, and that those in `absent_hosts` are not members."""
         logs = needs_full_final_survey(survey, plan)
-        prepare_verification_batch(self.env.cache, survey, () if logs else hosts)
 
         def build_expectation(latest_survey: Survey) -> Expectation:
             # A repair does not remove a member that it cannot replace.
@@ -608,7 +605,7 @@ class RecoveryRun:
 
         def verify() -> tuple[Survey, Verification]:
             survey = take_survey(fleet, transport, logs=logs, cache=cache)
-            return verify_cluster(fleet, transport, build_expectation, survey, cache)
+            return verify_cluster(fleet, transport, build_expectation, survey)
 
         def await_members(survey: Survey) -> None:
             if current is not None and not self.exact:

@@ -77,7 +77,6 @@ from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_users
 from fleetrecover.survey.hashes import collect_member_hashes
-from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.rke_state import RkeSource
 from fleetrecover.util.background import start_in_background
@@ -96,7 +95,6 @@ class RestoreEnvironment(Environment):
     confirm: Callable[[Survey, RestorePlan], None]
     progress: Progress = ignore_progress
     _: KW_ONLY
-    prefetcher: Prefetcher = field(default_factory=Prefetcher)  # may hold a survey that has begun
     choose_snapshot: Callable[[Latest], SnapshotRow] = refuse_unknown_order
 
 
@@ -168,8 +166,7 @@ class RestorePlanner:
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
-        self.env.prefetcher.reuse_program_results()
-        cache = ReadCache(prefetcher=self.env.prefetcher, hints=HostHints(data_dirs=self.places))
+        cache = ReadCache(hints=HostHints(data_dirs=self.places))
         survey = take_survey(self.env.fleet, self.env.transport, cache=cache)
         refuse_missing_permissions(survey.nodes)
         survey = resolve_open_undos(survey, resolve_dead_arguments(survey, RecoverOptions(self.options.dead)).dead)
@@ -406,7 +403,7 @@ class RestorePlanner:
     ) -> tuple[str, Obtained]:
         """Fetch the snapshot from a host, the bucket or this machine. Return its name and its file."""
         env, wanted = self.env, self.options
-        cache = self.snapshot_reads = ReadCache(prefetcher=env.prefetcher)
+        cache = self.snapshot_reads = ReadCache()
         finder = SnapshotFinder(
             env.fleet,
             env.transport,

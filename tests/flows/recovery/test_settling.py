@@ -4,6 +4,7 @@ import pytest
 
 from fleetrecover.cluster.histories import find_nodes_ahead_of_cluster
 from fleetrecover.flows.recovery import observe
+from fleetrecover.survey.cache import ReadCache
 from tests.fakes.logs import log
 from tests.fakes.surveys import members, node, status, survey
 
@@ -27,3 +28,11 @@ def test_how_often_a_member_that_seems_ahead_is_surveyed(monkeypatch, positions,
     monkeypatch.setattr(observe, "take_survey", lambda *_, **__: waiting.pop(0))
     settled = observe.survey_until_settled(waiting[0].fleet, None, lambda _: None)
     assert (len(positions) - len(waiting), bool(find_nodes_ahead_of_cluster(settled))) == (surveys, is_ahead)
+
+
+def test_the_survey_of_a_new_inventory_takes_the_place_of_only_the_first(monkeypatch):
+    earlier, later = seen_with(20, 20), seen_with(30, 30)
+    monkeypatch.setattr(observe, "take_survey", lambda *_, **__: later)
+    cache = ReadCache(of_new_inventory=earlier)
+    assert observe.survey_until_settled(earlier.fleet, None, cache=cache).nodes == earlier.nodes
+    assert observe.survey_until_settled(earlier.fleet, None, cache=cache).nodes == later.nodes
