@@ -10,6 +10,10 @@ import posixpath
 from collections.abc import Sequence
 from datetime import UTC, datetime
 
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives import hashes, serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ec
+
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import launch_instance
@@ -74,10 +78,6 @@ def prepare_root_certificate(
 
 def _generate_root_cert_and_key() -> tuple[bytes, bytes]:
     """Return a self-signed certificate that is CA, server and client at once, and its key, as PEM."""
-    from cryptography import x509  # noqa: PLC0415 - slow, and rarely needed here
-    from cryptography.hazmat.primitives import hashes, serialization  # noqa: PLC0415
-    from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
-
     key = ec.generate_private_key(ec.SECP256R1())
     root = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "root")])
     valid = datetime(1970, 1, 1, tzinfo=UTC), datetime(2099, 1, 1, tzinfo=UTC)  # the node's clock may be wrong

@@ -8,8 +8,11 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+lazy import logging
+lazy from datetime import UTC, datetime
 
 import typer
+lazy from rich.console import Console
 
 from fleetrecover.cli.questions import ask_until_valid_answer, describe_wrong_cluster_name
 from fleetrecover.errors import Degraded, FleetRecoverError, NotConfirmed, Refused, RemoteError, Undetermined
@@ -20,27 +23,37 @@ from fleetrecover.report.waits import PatientTransport, Waits
 from fleetrecover.util.signals import remove_stale_scratch_dirs
 from fleetrecover.util.streams import is_stdout_utf8
 from fleetrecover.util.text import dump_safe_json, escape_control_chars
+lazy from fleetrecover import remote
+lazy from fleetrecover.apply.events import Events
+lazy from fleetrecover.cli import patroni
+lazy from fleetrecover.cli.prompt import open_terminal_prompt
+lazy from fleetrecover.cluster.replica import DataLoss
+lazy from fleetrecover.diagnosis.result import Diagnosis
+lazy from fleetrecover.etcd.leases import LeasedKeys
+lazy from fleetrecover.facts import Survey
+lazy from fleetrecover.flows.recovery.observe import RecoverEnvironment
+lazy from fleetrecover.inventory import loader
+lazy from fleetrecover.planning.data_loss import assess_recovery_loss
+lazy from fleetrecover.planning.plan import Plan
+lazy from fleetrecover.remote import etcd_login
+lazy from fleetrecover.remote.credentials import Credentials
+lazy from fleetrecover.report.console import ConsoleEvents
+lazy from fleetrecover.report.diagnosis import print_plan_for_confirmation
+lazy from fleetrecover.report.live import show_live_view
+lazy from fleetrecover.report.next_steps import next_steps_document
+lazy from fleetrecover.report.tables import print_wrapped
+lazy from fleetrecover.report.terminal import SafeConsole
+lazy from fleetrecover.report.trace import TracedTransport
+lazy from fleetrecover.survey.cache import ReadCache
+lazy from fleetrecover.util import parsing
+lazy from fleetrecover.util.moments import Moment, format_time_with_zone, parse_revision_or_time
 
-if TYPE_CHECKING:
-    from rich.console import Console
-
-    from fleetrecover.apply.events import Events
-    from fleetrecover.cluster.replica import DataLoss
-    from fleetrecover.diagnosis.result import Diagnosis
-    from fleetrecover.etcd.leases import LeasedKeys
-    from fleetrecover.facts import Survey
-    from fleetrecover.flows.recovery.observe import RecoverEnvironment
+if TYPE_CHECKING:  # a dataclass would load the lazy imports that its fields name
     from fleetrecover.model import Fleet, Transport
-    from fleetrecover.planning.plan import Plan
-    from fleetrecover.remote.credentials import Credentials
     from fleetrecover.remote.etcd_login import LoginTransport
-    from fleetrecover.survey.cache import ReadCache
-    from fleetrecover.util.moments import Moment
 
 
 def print_message(text: str) -> None:
-    from fleetrecover.report.tables import print_wrapped
-
     print_wrapped(settings.err, text)
 
 
@@ -86,8 +99,6 @@ class GlobalOptions:
     @cached_property
     def credentials(self) -> Credentials:
         """The passwords of this process, so that several `fab` tasks in one line ask once."""
-        from fleetrecover.remote.credentials import Credentials
-
         credentials = Credentials()
         credentials.take_from_environment(os.environ)
         return credentials
@@ -102,8 +113,6 @@ class GlobalOptions:
         """Return the console for stdout (results) or stderr (progress)."""
         if stderr not in self._consoles:
             self.clear_greeting()
-            from fleetrecover.report.terminal import SafeConsole
-
             self._consoles[stderr] = SafeConsole.for_stream(stderr=stderr, colours=not self.no_color)
         self._consoles[stderr].inventory = self.inventory  # each `fab` task of one process has its own
         console: Console = self._consoles[stderr]
@@ -121,8 +130,6 @@ class GlobalOptions:
 
     def build_progress_reporter(self, fleet: Fleet) -> Events:
         """Return the receiver that prints progress and waits to stderr, and writes them to `--log` and `--events`."""
-        from fleetrecover.report.console import ConsoleEvents
-
         self.waits.start_reporter_thread()
         return LinedEvents(ConsoleEvents(self.err, fleet, verbose=self.verbose, waits=self.waits), self.lines)
 
@@ -130,8 +137,6 @@ class GlobalOptions:
         """Return a context that shows the live view. It shows nothing with `--json`, `--no-color`, `--log` or `--events`."""
         if self.json or self.no_color or self.lines.has_destination:
             return nullcontext()
-        from fleetrecover.report.live import show_live_view
-
         return show_live_view(self.waits, hosts)
 
 
@@ -140,9 +145,6 @@ settings = GlobalOptions()
 
 def enable_parse_error_tracebacks() -> None:
     """Print the traceback of each unexpected exception in parsing a node's output, which may be a bug."""
-    import logging
-
-    from fleetrecover.util import parsing
 
     class ToStderr(logging.Handler):
         def emit(self, record: logging.LogRecord) -> None:
@@ -156,13 +158,11 @@ def enable_parse_error_tracebacks() -> None:
 @contextmanager
 def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
     """Load the inventory, print which hosts are queried, and yield it with its transport. `only` selects one host."""
-    from fleetrecover.inventory.loader import load_fleet
-
     if settings.connection is not None:
         with _retry_with_etcd_password():
             yield settings.connection
         return
-    fleet = load_fleet(settings.inventory)
+    fleet = loader.load_fleet(settings.inventory)
     names = [host.name for host in fleet.hosts if only in (None, host.name)]
     if names:
         print_wait_message(
@@ -183,14 +183,12 @@ class _StartOver(Exception):
 
 def ask_etcd_password() -> None:
     """Ask once for the password of etcd's root, and start the command over. Return if there is no terminal or no answer."""
-    from fleetrecover.remote.etcd_login import format_password_prompt
-
     login, settings.etcd_login = settings.etcd_login, None
     prompt = settings.credentials.prompt
     if login is None or prompt is None or settings.connection is None or settings.invoke is None:
         return
     print_message(_("etcd's authentication is on."))
-    password = prompt(format_password_prompt("root"), False)
+    password = prompt(etcd_login.format_password_prompt("root"), False)
     if not password:
         return
     login.set_login("root", password)
@@ -217,8 +215,6 @@ def _retry_with_etcd_password() -> Iterator[None]:
 @contextmanager
 def connect_to_hosts(fleet: Fleet, host_names: Sequence[str]) -> Iterator[Transport]:
     """Yield a transport that starts connecting to the hosts in `host_names`, and that reports slow hosts."""
-    from fleetrecover.cli.prompt import open_terminal_prompt
-
     remove_stale_scratch_dirs()
     settings.waits.verbose = settings.verbose
     settings.waits.start_reporter_thread()
@@ -235,26 +231,18 @@ def connect_to_hosts(fleet: Fleet, host_names: Sequence[str]) -> Iterator[Transp
 
 def open_fleet_transport(fleet: Fleet, credentials: Credentials, host_names: Sequence[str] = ()) -> Transport:
     """Return a transport that starts connecting to the hosts in `host_names`, and writes to `--trace`."""
-    from fleetrecover.remote import open_transport
-
     hosts = [host for host in fleet.hosts if host.name in host_names]
-    transport = open_transport(fleet, hosts, credentials, settings.waits.record_connection_wait)
+    transport = remote.open_transport(fleet, hosts, credentials, settings.waits.record_connection_wait)
     if not fleet.etcd.user:
-        from fleetrecover.remote.etcd_login import LoginTransport  # imported while the hosts respond
-
         # It goes below the trace, which must never see a password.
-        transport = settings.etcd_login = LoginTransport(transport)
+        transport = settings.etcd_login = etcd_login.LoginTransport(transport)
     if not settings.trace.has_destination:
         return transport
-    from fleetrecover.report.trace import TracedTransport
-
     return TracedTransport(transport, settings.trace, fleet)
 
 
 def print_json(document: dict[str, Any], advice: Advice = NO_ADVICE) -> None:
     """Print the command's single JSON document, with its `next_steps`."""
-    from fleetrecover.report.next_steps import next_steps_document
-
     document = document | {"next_steps": next_steps_document(advice, settings.inventory)}
     # A JSON reader expects UTF-8, and ASCII is valid as that in every locale.
     sys.stdout.write(dump_safe_json(document, indent=2, ensure_ascii=not is_stdout_utf8()) + "\n")
@@ -269,9 +257,6 @@ def build_recover_environment(
     primaries: Sequence[str] = (),
 ) -> RecoverEnvironment:
     """Build the environment of a recovery. `primaries` are the values of `--patroni-primary`."""
-    from fleetrecover.flows.recovery.observe import RecoverEnvironment
-    from fleetrecover.survey.cache import ReadCache
-
     return RecoverEnvironment(
         fleet,
         transport,
@@ -286,10 +271,6 @@ def build_recover_environment(
 
 def parse_moment_option(text: str | None, option: str) -> Moment | None:
     """Parse an option's revision or time, and print how a time was understood. Raises UsageError."""
-    from datetime import UTC, datetime
-
-    from fleetrecover.util.moments import format_time_with_zone, parse_revision_or_time
-
     moment = None if text is None else parse_revision_or_time(text, option, datetime.now(UTC))
     if moment is not None and moment.time is not None:
         print_message(
@@ -324,9 +305,6 @@ def build_plan_confirmer(fleet: Fleet, yes: str | None, primaries: Sequence[str]
     """Return the function that shows the plan and asks the operator to type the cluster's name."""
 
     def show_plan_and_confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-        from fleetrecover.planning.data_loss import assess_recovery_loss
-        from fleetrecover.report.diagnosis import print_plan_for_confirmation
-
         print_plan_for_confirmation(settings.err, survey, diagnosis, plan, verbose=settings.verbose)
         refuse_going_on_to_loss(assess_recovery_loss(survey, diagnosis, plan.lost_objects))
         register_plan_with_live_view(plan)
@@ -338,8 +316,6 @@ def build_plan_confirmer(fleet: Fleet, yes: str | None, primaries: Sequence[str]
 
 def require_named_primaries(leased: LeasedKeys | None, named: Sequence[str], cluster: str, yes: str | None) -> None:
     """Raise Refused unless each primary that Patroni would promote again is `named`, or is typed on the terminal."""
-    from fleetrecover.cli import patroni
-
     unnamed = patroni.list_unnamed_primaries(leased, named)
     if not unnamed or settings.dry_run:
         return

@@ -11,14 +11,41 @@ from fleetrecover.cli.context import connect_to_hosts, print_message, print_wait
 from fleetrecover.cli.source import GIVEN, ClusterSource
 from fleetrecover.errors import InputError, LoginFailed, Undetermined, strip_host_prefix
 from fleetrecover.language import _, format_text, join_text, pluralize
+lazy from fleetrecover import limits
+lazy from fleetrecover.cluster.instances import describe_instance, own_container
+lazy from fleetrecover.cluster.members import PEER_PORT, peer_addresses
+lazy from fleetrecover.cluster.obstacles import ROOT
+lazy from fleetrecover.diagnosis.rules.instances import unsupported_setup_findings
+lazy from fleetrecover.diagnosis.suggestions import OnHost
+lazy from fleetrecover.facts import NodeFacts, Server, Sighting, Survey
+lazy from fleetrecover.inventory.draft import (
+    KUBEADM_SNAPSHOTS,
+    Draft,
+    HostRow,
+    hoist_shared_settings,
+    render_inventory_toml,
+    reserve_unique_name,
+)
+lazy from fleetrecover.inventory.from_node import (
+    draft_from_node,
+    draft_from_snapshot,
+    find_colocated_members,
+    may_be_serving,
+)
+lazy from fleetrecover.inventory.loader import parse_fleet
+lazy from fleetrecover.model import EtcdSettings, Fleet, SshSettings, Transport
+lazy from fleetrecover.runtime import runtime_of, uses_container_cli, uses_systemd_unit
+lazy from fleetrecover.snapshots import listing
+lazy from fleetrecover.snapshots.copies import SnapshotState
+lazy from fleetrecover.survey import collect, second_opinion
+lazy from fleetrecover.survey.cache import ReadCache
+lazy from fleetrecover.survey.search import find_etcd
 
-if TYPE_CHECKING:
-    from fleetrecover.facts import NodeFacts, Problem, Server, Survey
-    from fleetrecover.inventory.draft import Draft, HostRow
-    from fleetrecover.model import Fleet, Transport
+if TYPE_CHECKING:  # a dataclass would load the lazy imports that its fields name
+    from fleetrecover.facts import Problem
     from fleetrecover.snapshots.copies import SnapshotCopy
-    from fleetrecover.survey.cache import ReadCache
     from fleetrecover.survey.search import SearchResult
+
 
 _INSPECTED_SNAPSHOTS = 3
 
@@ -42,8 +69,6 @@ def draft_inventory_from_host(
 
     `cache` is the cache for the first survey. With `asks_others`, the hosts that only a snapshot names are surveyed too.
     """
-    from fleetrecover.model import Fleet, SshSettings
-
     ssh = SshSettings(sudo=source.sudo, gateway=source.gateway, key=source.key)
     fleet = Fleet(source.cluster or "etcd", (source.parse_host(),), ssh)
     print_wait_message(_("querying {origin} …", origin=source.bare_origin))
@@ -59,18 +84,13 @@ def draft_inventory_from_host(
 
 def _survey_and_add_snapshot_hosts(draft: Draft, found: _HostSearch, source: ClusterSource) -> Draft:
     """Survey the hosts that only the snapshot names, and draft again with them, unless their cluster may be alive."""
-    from fleetrecover import limits
-    from fleetrecover.inventory.from_node import may_be_serving
-    from fleetrecover.survey.collect import take_survey
-    from fleetrecover.survey.second_opinion import probe_targets_from_nodes, probe_targets_of_members
-
     assert found.snapshot is not None
     fleet = _fleet_from_draft(replace(draft, rows=draft.candidates), source)
     with connect_to_hosts(fleet, [host.name for host in fleet.hosts]) as transport:
-        others = take_survey(fleet, transport)
+        others = collect.take_survey(fleet, transport)
         # An open port also shows an etcd that another runtime runs, or whose host does not let us log in.
-        sightings = probe_targets_from_nodes(
-            others, transport, probe_targets_of_members(found.snapshot.members), limits.PORT
+        sightings = second_opinion.probe_targets_from_nodes(
+            others, transport, second_opinion.probe_targets_of_members(found.snapshot.members), limits.PORT
         )
     listening = {each.address for each in sightings if each.has_open_etcd_port}
     serving = [node for node in others.nodes if may_be_serving(node, is_listening=node.host.address in listening)]
@@ -95,14 +115,11 @@ def draft_inventory_from_file(source: ClusterSource) -> Draft:
 
     Raises Undetermined if the hosts refuse the login.
     """
-    from fleetrecover.cluster.instances import own_container
-    from fleetrecover.survey.collect import take_survey
-
     draft = source.read_inventory_draft()
     print_wait_message(_("querying the hosts of {origin} …", origin=source.origin))
     fleet, searches = _fleet_from_draft(draft, source), []
     with connect_to_hosts(fleet, [host.name for host in fleet.hosts]) as transport:
-        survey = take_survey(fleet, transport, logs=False)
+        survey = collect.take_survey(fleet, transport, logs=False)
     _refuse_if_no_login_works(survey, source)
     for host in (node.host for node in survey.nodes if node.reachable):
         search = _search_host_for_etcd(replace(survey.fleet, hosts=(host,)), source.instance, None).search
@@ -157,9 +174,6 @@ def _format_draft_hosts(draft: Draft) -> str:
 
 
 def _fleet_from_draft(draft: Draft, source: ClusterSource) -> Fleet:
-    from fleetrecover.inventory.draft import hoist_shared_settings, render_inventory_toml
-    from fleetrecover.inventory.loader import parse_fleet
-
     path = Path(source.origin)
     return parse_fleet(render_inventory_toml(hoist_shared_settings(draft), path), path)
 
@@ -177,12 +191,9 @@ def _draft_from_search(found: _HostSearch, source: ClusterSource, others: Sequen
 
 def _search_host_for_etcd(fleet: Fleet, instance: str | None, cache: ReadCache | None) -> _HostSearch:
     """Search the fleet's only host for etcd, with sudo if the login needs it."""
-    from fleetrecover.survey.collect import take_survey
-    from fleetrecover.survey.search import find_etcd
-
     asked = [fleet.hosts[0].name]
     with connect_to_hosts(fleet, asked) as transport:
-        first = take_survey(fleet, transport, cache=cache)
+        first = collect.take_survey(fleet, transport, cache=cache)
         node, search = first.nodes[0], None
         if node.unidentified:  # its data is read only once the search has found its name
             search = find_etcd(fleet, transport, first=first, instance=instance)
@@ -201,8 +212,6 @@ def _search_host_for_etcd(fleet: Fleet, instance: str | None, cache: ReadCache |
 
 def _lacks_permissions(node: NodeFacts) -> bool:
     """Return whether a login that is not root's may not read the data, or finds no container to look into."""
-    from fleetrecover.cluster.obstacles import ROOT
-
     data = node.data
     if data is None or not data.who or data.who.endswith(ROOT):
         return False
@@ -211,11 +220,6 @@ def _lacks_permissions(node: NodeFacts) -> bool:
 
 def _find_latest_snapshot(survey: Survey, transport: Transport) -> SnapshotCopy | None:
     """Return the latest snapshot in a usual directory; None if the host has none, or may have data."""
-    from fleetrecover.cluster.instances import own_container
-    from fleetrecover.inventory.draft import KUBEADM_SNAPSHOTS
-    from fleetrecover.snapshots.copies import SnapshotState
-    from fleetrecover.snapshots.listing import list_snapshots
-
     fleet, node = survey.fleet, survey.nodes[0]
     if node.data is None or node.data.forbidden or node.has_member_data or node.members:
         return None
@@ -223,7 +227,7 @@ def _find_latest_snapshot(survey: Survey, transport: Transport) -> SnapshotCopy 
     directories = [own.server.snapshots] if own and own.server else [fleet.etcd.snapshots, KUBEADM_SNAPSHOTS]
     for directory in directories:
         there = replace(fleet, etcd=replace(fleet.etcd, snapshots=directory), s3=None)
-        for row in list_snapshots(there, transport, newest=_INSPECTED_SNAPSHOTS).rows:
+        for row in listing.list_snapshots(there, transport, newest=_INSPECTED_SNAPSHOTS).rows:
             if row.state in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
                 return row.first_copy
     return None
@@ -234,9 +238,6 @@ def _find_latest_snapshot(survey: Survey, transport: Transport) -> SnapshotCopy 
 
 def _draft_member_hosts(found: _HostSearch, cluster: str | None, others: Sequence[NodeFacts]) -> Draft:
     """Draft the hosts from what one host knows of its cluster. Raises InputError if that gives no usable inventory."""
-    from fleetrecover.diagnosis.rules.instances import unsupported_setup_findings
-    from fleetrecover.inventory.from_node import draft_from_node, draft_from_snapshot
-
     survey, node = found.search.survey, found.search.survey.nodes[0]
     by_address = replace(survey, nodes=(replace(node, host=replace(node.host, name=node.host.address)),))
     unsupported = [each.message for each in unsupported_setup_findings(by_address)]
@@ -273,11 +274,6 @@ def _draft_member_hosts(found: _HostSearch, cluster: str | None, others: Sequenc
 
 def _refuse_several_members(search: SearchResult) -> None:
     """Raise InputError if the host has more than one member of a cluster, as in Compose's usual file."""
-    from fleetrecover.cluster.instances import describe_instance
-    from fleetrecover.diagnosis.suggestions import OnHost
-    from fleetrecover.inventory.from_node import find_colocated_members
-    from fleetrecover.runtime import runtime_of
-
     survey = search.survey
     node = replace(survey.nodes[0], containers=(*survey.nodes[0].containers, *search.peers))
     members, manual_commands = find_colocated_members(node), runtime_of(survey.fleet).manual_commands
@@ -314,18 +310,13 @@ def _build_no_etcd_found_error(found: _HostSearch, error: InputError) -> InputEr
 
 def _probe_candidate_addresses(draft: Draft, survey: Survey) -> set[str]:
     """Return the comments' addresses at which this cluster's etcd answers. The node may be the small side of a split."""
-    from fleetrecover import limits
-    from fleetrecover.cluster.members import PEER_PORT, peer_addresses
-    from fleetrecover.facts import Sighting
-    from fleetrecover.survey.second_opinion import probe_targets_from_nodes
-
     [node] = survey.nodes
     __, port = peer_addresses([node]).get(node.name, ("", PEER_PORT))
     rows = [row for row in draft.candidates if row.address != node.host.address]
     if node.log is None or not rows:
         return set()
     with connect_to_hosts(survey.fleet, [GIVEN]) as transport:
-        found = probe_targets_from_nodes(
+        found = second_opinion.probe_targets_from_nodes(
             survey, transport, [Sighting(address=row.address, peer_port=port) for row in rows], limits.PORT
         )
     return {each.address for each in found if each.is_this_cluster}
@@ -342,9 +333,6 @@ def _default_cluster_name(node: NodeFacts) -> str:
 
 def _with_discovered_settings(draft: Draft, search: SearchResult, source: ClusterSource) -> Draft:
     """Add the settings with which the search found etcd, except the defaults, and name the other etcds that it met."""
-    from fleetrecover.cluster.instances import own_container
-    from fleetrecover.model import EtcdSettings
-
     fleet, default = search.survey.fleet, EtcdSettings()
     ways = [
         _("`{command}` recovers that one", command=source.recover_command_for_instance(each)) for each in search.others
@@ -372,7 +360,6 @@ def _with_discovered_settings(draft: Draft, search: SearchResult, source: Cluste
 
 def _with_default_name_in_host_tables(draft: Draft, fleet: Fleet, name: str) -> Draft:
     """Write the name although it is the default. Without it, an `etcd2` of another cluster could later be taken for ours."""
-    from fleetrecover.runtime import uses_container_cli, uses_systemd_unit
 
     def with_name(row: HostRow) -> HostRow:
         if uses_systemd_unit(fleet, fleet.hosts[0]):
@@ -384,8 +371,6 @@ def _with_default_name_in_host_tables(draft: Draft, fleet: Fleet, name: str) -> 
 
 def _adapt_draft_to_k3s_rke2(draft: Draft, server: Server) -> Draft:
     """Adapt a draft to k3s or RKE2, which name a member after its host and a suffix that changes at every join."""
-    from fleetrecover.inventory.draft import reserve_unique_name
-
     names: set[str] = set()
     rows = tuple(
         replace(row, name=reserve_unique_name(re.sub(r"-[0-9a-f]{8}$", "", row.name), names)) for row in draft.rows

@@ -12,11 +12,21 @@ from fleetrecover.cli.discovery import draft_inventory_from_file, draft_inventor
 from fleetrecover.cli.source import GIVEN, ClusterSource
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
+lazy from fleetrecover.facts import NodeFacts
+lazy from fleetrecover.inventory import loader
+lazy from fleetrecover.inventory.draft import hoist_shared_settings, render_inventory_toml
+lazy from fleetrecover.inventory.from_node import configured_peer_addresses
+lazy from fleetrecover.inventory.loader import DEFAULT, ENVIRONMENT, default_inventory_paths
+lazy from fleetrecover.model import Fleet, Host, Transport
+lazy from fleetrecover.remote.config.settings import TargetResolver
+lazy from fleetrecover.remote.handover import share_connections
+lazy from fleetrecover.survey import cache as survey_cache, collect
+lazy from fleetrecover.survey.search import format_instance_selector
+lazy from fleetrecover.survey.second_opinion import format_gateway_setting
+lazy from fleetrecover.util.files import write_private
 
-if TYPE_CHECKING:
-    from fleetrecover.facts import NodeFacts
+if TYPE_CHECKING:  # a dataclass would load the lazy imports that its fields name
     from fleetrecover.inventory.draft import Draft
-    from fleetrecover.model import Fleet, Host, Transport
     from fleetrecover.survey.cache import ReadCache
 
 
@@ -37,9 +47,6 @@ def reuse_or_write_inventory(source: ClusterSource) -> Iterator[WrittenInventory
     The block reuses the connections that were opened for it. Yields the inventory if it was written from a host.
     Raises InputError rather than overwrite a file, or ignore an option.
     """
-    from fleetrecover.inventory.loader import DEFAULT, ENVIRONMENT, default_inventory_paths
-    from fleetrecover.remote.handover import share_connections
-
     named = settings.inventory or os.environ.get(ENVIRONMENT)
     output = Path(os.path.expanduser(named or DEFAULT))  # noqa: PTH111  # raises nothing for a home of nobody
     existing = next(
@@ -60,9 +67,7 @@ def reuse_or_write_inventory(source: ClusterSource) -> Iterator[WrittenInventory
 
 def _inventory_lists_source(inventory: Path, source: ClusterSource) -> bool:
     """Return whether an inventory has a host of the source. Raises InputError if it contradicts what was typed."""
-    from fleetrecover.inventory.loader import load_fleet
-
-    fleet = load_fleet(inventory)
+    fleet = loader.load_fleet(inventory)
     wanted = source.read_inventory_draft().rows if source.is_file else [source.parse_host()]
     listed = [
         host
@@ -89,9 +94,6 @@ def _pair_inventory_and_cli_settings(
     fleet: Fleet, host: Host, source: ClusterSource
 ) -> Iterator[tuple[str, object, object]]:
     """Yield each setting that the command line can give, with the inventory's value and the typed one."""
-    from fleetrecover.remote.config.settings import TargetResolver
-    from fleetrecover.survey.search import format_instance_selector
-
     if user := None if source.is_file else source.parse_host().user:
         yield "user", host.user or fleet.ssh.user or TargetResolver(fleet).resolve_target(host).user, user
     yield "key", host.key or fleet.ssh.key, source.key
@@ -115,16 +117,12 @@ def _discover_and_write_inventory(
 
     The wait for dead hosts is the longest part of that survey, so it begins while the given host's WAL is still read.
     """
-    from fleetrecover.inventory.draft import hoist_shared_settings, render_inventory_toml
-    from fleetrecover.inventory.from_node import configured_peer_addresses
-    from fleetrecover.survey.cache import ReadCache, SurveyHooks
-    from fleetrecover.util.files import write_private
 
     def connect_to_peers(node: NodeFacts) -> None:
         for address in configured_peer_addresses(node):
             connect_early(replace(node.host, name=address, address=address))
 
-    cache = ReadCache(hooks=SurveyHooks(on_instances=connect_to_peers))
+    cache = survey_cache.ReadCache(hooks=survey_cache.SurveyHooks(on_instances=connect_to_peers))
     draft = hoist_shared_settings(
         draft_inventory_from_file(source)
         if source.is_file
@@ -153,12 +151,7 @@ def _record_jump_host_if_needed(written: WrittenInventory, fleet: Fleet, transpo
 
     Peer addresses are often private. The survey is kept for the recovery.
     """
-    from fleetrecover.inventory.draft import render_inventory_toml
-    from fleetrecover.survey.collect import take_survey
-    from fleetrecover.survey.second_opinion import format_gateway_setting
-    from fleetrecover.util.files import write_private
-
-    survey = take_survey(fleet, transport, cache=written.cache)
+    survey = collect.take_survey(fleet, transport, cache=written.cache)
     hidden = [each.host for each in survey.sightings if each.ssh == "open"]
     if not hidden:
         written.cache.of_new_inventory = survey

@@ -8,6 +8,8 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+lazy import yaml
+
 from fleetrecover.errors import Unsupported
 from fleetrecover.language import _
 from fleetrecover.util.documents import parse_yaml
@@ -59,8 +61,6 @@ def parse_config_file_flags(text: str, path: str) -> dict[str, str]:
         raise Unsupported(
             _("--config-file={path}: it has more than {most_bytes} MB", path=path, most_bytes=MOST_BYTES >> 20)
         )
-    import yaml  # noqa: PLC0415 - it takes longer to load than most of ours, and hardly any etcd has such a file
-
     try:
         found = parse_yaml(text)
     except (yaml.YAMLError, ValueError, RecursionError) as error:

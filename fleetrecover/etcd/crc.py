@@ -6,18 +6,16 @@ from 1 KB on) and reads any buffer without copying it.
 """
 
 from collections.abc import Callable
-from functools import cache
 from typing import Any
+
+lazy from crc32c import crc32c as core  # it looks up its own version, which takes long
 
 
 def crc32c(data: Any, crc: int = 0) -> int:
     """The checksum of a buffer that comes after data with the checksum `crc`."""
-    return load_crc32c_function()(data, crc)
+    return core(data, crc)
 
 
-@cache
 def load_crc32c_function() -> Callable[[Any, int], int]:
     """Return the underlying checksum function, for callers that run it once per record."""
-    from crc32c import crc32c as core  # noqa: PLC0415 - it looks up its own version, which takes long
-
     return core

@@ -27,14 +27,10 @@ Users: root, `ops` (may `sudo -n`), `nosudo`; all with the lab's key.
 Layers: `fleet` (Lab) → `host` → `system`; pure: `layout`, `files`, `rke`; programs: `apt` → `packages` → `image`.
 """
 
-from importlib import import_module
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit, Writer
-    from fleetrecover.lab.fleet import HostStatus, Lab, LabStatus
-    from fleetrecover.lab.host import LabHost
-    from fleetrecover.lab.system import LabError, MissingTools
+lazy from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit, Writer
+lazy from fleetrecover.lab.fleet import HostStatus, Lab, LabStatus
+lazy from fleetrecover.lab.host import LabHost
+lazy from fleetrecover.lab.system import LabError, MissingTools
 
 __all__ = [
     "Client",
@@ -48,17 +44,3 @@ __all__ = [
     "WriteAudit",
     "Writer",
 ]
-
-_HOMES = {
-    **dict.fromkeys(("Client", "EtcdFailed", "WriteAudit", "Writer"), "client"),
-    **dict.fromkeys(("HostStatus", "Lab", "LabStatus"), "fleet"),
-    "LabHost": "host",
-    **dict.fromkeys(("LabError", "MissingTools"), "system"),
-}
-
-
-def __getattr__(name: str) -> Any:
-    """Import lazily. The lab's certificate and image modules would take a third of every command's start-up time."""
-    if name not in _HOMES:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{_HOMES[name]}"), name)

@@ -5,16 +5,15 @@ import shutil
 import signal
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from fleetrecover.errors import InputError
 from fleetrecover.lab import damage, host as hosts
 from fleetrecover.lab.layout import DOCKER, PODS, UNITS
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _
-
-if TYPE_CHECKING:
-    from fleetrecover.lab.fleet import Lab
+lazy from fleetrecover.lab import control_plane, workload
+lazy from fleetrecover.lab.api_client import NAMESPACE
+lazy from fleetrecover.lab.fleet import Lab
 
 DATA = "/var/lib/etcd"
 OLDER = "/var/lib/lab-older"
@@ -106,9 +105,6 @@ def rebootstrap(lab: Lab, name: str) -> None:
 
 def delete_shop_and_compact(lab: Lab, name: str) -> None:
     """Delete the namespace `shop`, or without Kubernetes the keys under /shop/. Then compact, so that etcd forgets them."""
-    from fleetrecover.lab import control_plane, workload  # noqa: PLC0415 - `lab --help` needs no cryptography
-    from fleetrecover.lab.api_client import NAMESPACE  # noqa: PLC0415
-
     lab.host(name)
     client = lab.client()
     if lab.state.kubernetes_version:

@@ -5,7 +5,6 @@ In English no catalogue is loaded, and `translate` returns its argument.
 """
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from fleetrecover.language.message import (
     N_,
@@ -19,9 +18,7 @@ from fleetrecover.language.message import (
     pad_text,
     pluralize,
 )
-
-if TYPE_CHECKING:
-    from fleetrecover.language.translator import Translator
+lazy from fleetrecover.language.translator import Translator, load_chinese_translator
 
 __all__ = [
     "LANGUAGES",
@@ -72,8 +69,6 @@ def set_language(language: str) -> None:
     if language != "zh":
         _Current.translator = None
         return
-    from fleetrecover.language.translator import load_chinese_translator  # noqa: PLC0415 - English loads no catalogue
-
     _Current.translator = load_chinese_translator()
 
 

@@ -4,30 +4,30 @@ They cost a quarter of a second to import, so they are imported when they are fi
 """
 
 import os
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterable
 
 from fleetrecover.util.secrets import exempt_from_masking
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from fleetrecover.model import Fleet, Host, Transport
-    from fleetrecover.remote.connection import SshTransport
-    from fleetrecover.remote.credentials import Credentials
-    from fleetrecover.remote.fanout import fan_out, probe_hosts
-    from fleetrecover.remote.reach import Report
-    from fleetrecover.remote.retry import (
-        FENCE_POLICY,
-        MEMBER_ADD_POLICY,
-        PROBE_POLICY,
-        PROMOTE_POLICY,
-        READ_POLICY,
-        RECONNECT_POLICY,
-        Policy,
-        WaitTimeout,
-        build_refusal_predicate,
-        wait_until,
-    )
+lazy from fleetrecover.model import Fleet, Host, Transport
+lazy from fleetrecover.remote.config.settings import TargetResolver
+lazy from fleetrecover.remote.connection import SshTransport
+lazy from fleetrecover.remote.credentials import Credentials
+lazy from fleetrecover.remote.etcd_login import LoginTransport, read_password
+lazy from fleetrecover.remote.fanout import fan_out, probe_hosts
+lazy from fleetrecover.remote.handover import start_early_connections
+lazy from fleetrecover.remote.openssh import OpenSshTransport
+lazy from fleetrecover.remote.reach import Report
+lazy from fleetrecover.remote.retry import (
+    FENCE_POLICY,
+    MEMBER_ADD_POLICY,
+    PROBE_POLICY,
+    PROMOTE_POLICY,
+    READ_POLICY,
+    RECONNECT_POLICY,
+    Policy,
+    WaitTimeout,
+    build_refusal_predicate,
+    wait_until,
+)
 
 __all__ = [
     "FENCE_POLICY",
@@ -46,8 +46,6 @@ __all__ = [
     "wait_until",
 ]
 
-_HOMES = {"SshTransport": "connection", "fan_out": "fanout", "probe_hosts": "fanout"}
-
 
 def open_transport(
     fleet: Fleet, asked: Iterable[Host] = (), credentials: Credentials | None = None, report: Report | None = None
@@ -61,13 +59,9 @@ def open_transport(
         fleet.cluster, fleet.ssh.user, *(name for host in fleet.hosts for name in (host.name, host.user))
     )
     if credentials is None:
-        from fleetrecover.remote.credentials import Credentials  # noqa: PLC0415 - the commands bring their own
-
         credentials = Credentials()
         credentials.take_from_environment(dict(os.environ))
     if fleet.etcd.user:
-        from fleetrecover.remote.etcd_login import LoginTransport, read_password  # noqa: PLC0415 - rarely needed
-
         password = read_password(fleet.etcd)  # first, so that its prompt does not mix with one for an SSH key
         return LoginTransport(_open_ssh_transport(fleet, asked, credentials, report), fleet.etcd.user, password)
     return _open_ssh_transport(fleet, asked, credentials, report)
@@ -77,25 +71,10 @@ def _open_ssh_transport(
     fleet: Fleet, asked: Iterable[Host], credentials: Credentials, report: Report | None
 ) -> Transport:
     if fleet.ssh.client == "openssh":
-        from fleetrecover.remote.openssh import OpenSshTransport  # noqa: PLC0415 - one of the two is loaded
-
         return OpenSshTransport(fleet, report=report, credentials=credentials)
-    from fleetrecover.remote.config.settings import TargetResolver  # noqa: PLC0415 - the same
-    from fleetrecover.remote.handover import start_early_connections  # noqa: PLC0415 - the same
-
     hosts, settings = tuple(asked), TargetResolver(fleet)
     # The wait for a silent host runs while Paramiko is imported.
     with start_early_connections(hosts, settings.resolve_target):
-        from fleetrecover.remote.connection import SshTransport  # noqa: PLC0415 - the same
-
         transport = SshTransport(fleet, settings=settings, report=report, credentials=credentials)
     transport.connect_in_background(hosts)
     return transport
-
-
-def __getattr__(name: str) -> Any:
-    if name not in __all__:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from importlib import import_module  # noqa: PLC0415 - commands that only read files load no Fabric
-
-    return getattr(import_module(f"{__name__}.{_HOMES.get(name, 'retry')}"), name)

@@ -13,6 +13,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+lazy from paramiko import ChannelException
+
 from fleetrecover.errors import (
     CommandFailed,
     HostKeyProblem,
@@ -60,8 +62,6 @@ _INCOMPATIBLE = {"kex": "kex_algo_list", "host key": "server_key_algo_list", "ci
 
 def unreachable_error(target: Target, error: BaseException, timeout: float, proxy_output: str = "") -> Unreachable:
     """Return the error for a failed connection. `proxy_output` is the ProxyCommand's stderr."""
-    from paramiko import ChannelException  # noqa: PLC0415 - ssh(1)'s failures load no Paramiko
-
     where = _("port {port}", port=target.port)
     if target.proxy_command is not None:
         return _proxy_command_error(target, where, proxy_output)
@@ -124,8 +124,6 @@ def _proxy_command_error(target: Target, where: str, proxy_output: str) -> Unrea
 
 def no_session_error(target: Target, error: BaseException, timeout: float) -> Unreachable:
     """Return the error for a successful login in which no command could be started."""
-    from paramiko import ChannelException  # noqa: PLC0415 - ssh(1)'s failures load no Paramiko
-
     if isinstance(error, ChannelException):
         return session_refused_error(target, str(error.args[-1]))
     return unreachable_error(target, error, timeout)

@@ -10,16 +10,14 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError
 from fleetrecover.remote import carrier, sockets
 from fleetrecover.remote.fanout import fan_out
-
-if TYPE_CHECKING:
-    from fleetrecover.model import Host
-    from fleetrecover.remote.config.settings import Target
+lazy from fleetrecover.model import Host
+lazy from fleetrecover.remote.config.settings import Target
 
 
 class _Closable(Protocol):

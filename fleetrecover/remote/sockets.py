@@ -9,13 +9,10 @@ import threading
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.language import _
-
-if TYPE_CHECKING:
-    pass
 
 _STDERR_BYTES = 2048
 

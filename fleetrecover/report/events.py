@@ -11,18 +11,18 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
 from fleetrecover.util.secrets import redact_secrets
 from fleetrecover.util.text import dump_safe_json
-
-if TYPE_CHECKING:
-    from fleetrecover.apply.events import Events
-    from fleetrecover.records.results import StepResult
-    from fleetrecover.steps import Stage, Step
+lazy from fleetrecover.apply.events import Events
+lazy from fleetrecover.records.documents import step_result_document
+lazy from fleetrecover.records.results import StepResult
+lazy from fleetrecover.steps import Stage, Step
+lazy from fleetrecover.util.clock import utc_now_iso
 
 SCHEMA = 1
 
@@ -66,8 +66,6 @@ class Lines:
         """Write one event. `fields` must be JSON-serializable."""
         if not self._targets:
             return
-        from fleetrecover.util.clock import utc_now_iso  # noqa: PLC0415 - few write lines
-
         line = (
             dump_safe_json({"schema": SCHEMA, "at": utc_now_iso(), "event": event, **redact_secrets(fields)}).encode()
             + b"\n"
@@ -123,8 +121,6 @@ class LinedEvents:
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
         """Write and forward the result of a step."""
-        from fleetrecover.records.documents import step_result_document  # noqa: PLC0415 - the same
-
         self._lines.write("step-end", **(step_result_document(outcome) | {"run": step.paths.run}))
         self._onlooker.step_ends(step, outcome)
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from rich.cells import cell_len
 from rich.console import Console
@@ -33,10 +33,8 @@ from fleetrecover.report.overview import LABEL, print_labelled
 from fleetrecover.report.tables import INDENT, print_wrapped, wrap_for_terminal
 from fleetrecover.shell.syntax import quote
 from fleetrecover.util.moments import format_time_with_zone
-
-if TYPE_CHECKING:
-    from fleetrecover.flows.history import OpenHistory
-    from fleetrecover.flows.undelete.flow import UndeleteReport
+lazy from fleetrecover.flows.history import OpenHistory
+lazy from fleetrecover.flows.undelete.flow import UndeleteReport
 
 _SERIES, _GROUPS, _NAMES = 5, 12, 3
 """How many series of recurring deletions, kinds and names are shown without `-v`."""

@@ -3,16 +3,13 @@
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
 from fleetrecover.language import _, translate
 from fleetrecover.steps import RemoveMember, Stage, StageName, Step
 from fleetrecover.util.text import escape_control_chars
-
-if TYPE_CHECKING:  # the live view imports this module before the hosts are queried
-    from fleetrecover.records.results import StepResult
+lazy from fleetrecover.records.results import StepResult
 
 TITLE = 48
 """Columns for a stage's title; a longer one pushes the figures to the right."""

@@ -1,16 +1,13 @@
 """Print the list of past runs. This is a separate module so that `runs` need not import diagnosis and planning."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from rich.console import Console
 
 from fleetrecover.language import _
 from fleetrecover.report.outcomes import format_outcome
 from fleetrecover.report.tables import Column, Row, print_table
-
-if TYPE_CHECKING:
-    from fleetrecover.records.journal import PastRun
+lazy from fleetrecover.records.journal import PastRun
 
 _RUN_COLUMNS = (
     Column(_("run")),

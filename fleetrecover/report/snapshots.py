@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from rich.console import Console
 
@@ -27,14 +27,12 @@ from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow, SnapshotSta
 from fleetrecover.snapshots.findings import describe_unknown_order
 from fleetrecover.snapshots.latest import find_latest
 from fleetrecover.snapshots.prune import PERIOD, group_by_point_in_time
-
-if TYPE_CHECKING:
-    from fleetrecover.facts import Survey
-    from fleetrecover.flows.restore.run import RestoreReport
-    from fleetrecover.planning.restore.inputs import RestorePlan
-    from fleetrecover.snapshots.prune import Pruning
-    from fleetrecover.snapshots.save import SavedSnapshot
-    from fleetrecover.snapshots.schedule import ScheduleRow
+lazy from fleetrecover.facts import Survey
+lazy from fleetrecover.flows.restore.run import RestoreReport
+lazy from fleetrecover.planning.restore.inputs import RestorePlan
+lazy from fleetrecover.snapshots.prune import Pruning
+lazy from fleetrecover.snapshots.save import SavedSnapshot
+lazy from fleetrecover.snapshots.schedule import ScheduleRow
 
 _COLOURS = {
     SnapshotState.WHOLE: "green",

@@ -19,9 +19,10 @@ from fleetrecover.model import ARRIVING, Command, Host, Result, Transport
 from fleetrecover.shell import activity
 lazy from fleetrecover.report.progress import find_stage_position
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # a dataclass would load the lazy imports that its fields name
     from fleetrecover.report.progress import Place
     from fleetrecover.steps import Stage
+
 
 QUIET = frozenset({"beat", "release-hold"})
 """Background commands, which are never reported as waits."""

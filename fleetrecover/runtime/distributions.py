@@ -9,6 +9,8 @@ import posixpath
 import re
 from collections.abc import Mapping, Sequence
 
+lazy import yaml
+
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Server
 from fleetrecover.language import _
@@ -72,8 +74,6 @@ def _parse_server_settings(path: str, content: bytes) -> dict[str, str]:
         raise Unsupported(
             _("{path}: larger than {most_bytes} KiB", path=path, most_bytes=distributions.MOST_BYTES >> 10)
         )
-    import yaml  # noqa: PLC0415 - only k3s and RKE2 hosts need it
-
     try:
         root = next(yaml.compose_all(content, yaml.SafeLoader), None)
     except (yaml.YAMLError, RecursionError) as error:

@@ -11,6 +11,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+lazy import yaml
+
 from fleetrecover.docker.parts import Bind
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import FormatError, Unsupported
@@ -39,8 +41,6 @@ _OWN = ("image", "command", "args", "env", "workingDir")
 
 def parse(text: str, source: str) -> Mapping[str, Any]:
     """Parse a YAML or JSON manifest. Raises FormatError."""
-    import yaml  # noqa: PLC0415 - only hosts with static pods need it
-
     try:
         found = parse_yaml(text)
     except (yaml.YAMLError, ValueError, RecursionError) as error:
@@ -165,8 +165,6 @@ def render_manifest(spec: ContainerSpec) -> str:
     meta["labels"] = {**labels, **{key: value for key, value in spec.labels if key in (RUN_LABEL, ROLE_LABEL)}}
     if _ADVERTISED in (meta.get("annotations") or {}):
         meta["annotations"][_ADVERTISED] = ",".join(EtcdConfig.from_spec(spec).advertise_client_urls)
-    import yaml  # noqa: PLC0415
-
     [kept] = inner["containers"]
     # Put all arguments in `command`, as kubeadm does, unless the image's entry point is used.
     own: dict[str, Any] = {"command" if spec.entrypoint else "args": [*(spec.entrypoint or ()), *(spec.command or ())]}

@@ -34,6 +34,7 @@ from fleetrecover.shell.pod_scripts import DOCKER
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.util.timestamps import parse_iso_timestamp
+lazy from fleetrecover.cluster.certificates import parse_and_check_certificate
 
 _STOPPED = (0, 137, 143, 255)
 """The exit codes after a stop, a kill or a power cut."""
@@ -165,8 +166,6 @@ def _platform_probes(fleet: Fleet, node: NodeFacts) -> dict[str, Probe[Any]]:
 
 
 def _collect_platform_state(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
-    from fleetrecover.cluster.certificates import parse_and_check_certificate  # noqa: PLC0415 - imported while the nodes answer
-
     found = {subject: _read_or_none(reader, probe) for subject, probe in _platform_probes(fleet, node).items()}
     node = replace(
         node, launcher=found.get("launcher"), pod_setup=found.get("setup"), kubelet_change=found.get("change") or ""

@@ -64,6 +64,7 @@ from fleetrecover.survey.symptoms import collect_symptoms, notable_log_lines_pro
 from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.timestamps import parse_iso_timestamp
+lazy from fleetrecover.survivor.evidence import may_be_electing
 
 REREADS = 4
 """The maximum number of rounds in which logs that were read too early are read again."""
@@ -128,8 +129,6 @@ def _survey_after_election(
     """Return the survey that `read` takes, once members that may be electing a leader have had the time for it."""
     began = time.time()
     survey = read()
-    from fleetrecover.survivor.evidence import may_be_electing  # noqa: PLC0415 - imported while the nodes answer
-
     if not survey.healthy_nodes and any(map(_has_read_timed_out, survey.nodes)):
         # A member names its leader before the read. If the quorum was only just lost, it has noticed by now.
         survey = read()

@@ -12,6 +12,7 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of, uses_systemd_unit
 from fleetrecover.shell import evidence
 from fleetrecover.survey.reader import NodeReader
+lazy from fleetrecover.cluster.certificates import parse_and_check_certificate
 
 
 def read_etcd_users(fleet: Fleet, transport: Transport, definitions: Mapping[str, Definition]) -> dict[str, str]:
@@ -19,7 +20,6 @@ def read_etcd_users(fleet: Fleet, transport: Transport, definitions: Mapping[str
 
     etcd takes the CN for a user only with `--client-cert-auth`.
     """
-    from fleetrecover.cluster.certificates import parse_and_check_certificate  # noqa: PLC0415 - slow, and rarely needed here
 
     def read_user(host: Host) -> str:
         rt, definition = runtime_of(fleet, host), definitions[host.name]

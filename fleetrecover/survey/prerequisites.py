@@ -7,6 +7,9 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
+
 from fleetrecover.cluster.certificates import is_certificate_for_host, is_certificate_usable
 from fleetrecover.cluster.instances import certificate_paths_on_host
 from fleetrecover.cluster.members import host_of_url
@@ -21,6 +24,8 @@ from fleetrecover.shell import evidence, probes
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.causes import find_missing_user
 from fleetrecover.survey.reader import NodeReader
+lazy from fleetrecover.cluster.certificates import parse_and_check_certificate
+lazy from fleetrecover.cluster.x509 import is_ca_certificate
 
 Bundle = Mapping[str, bytes]
 """Certificates and keys in PEM that the operator has given, by file name."""
@@ -60,8 +65,6 @@ def parse_node_certificates(
     reader: NodeReader, node: NodeFacts, found: Sequence[evidence.CertificateBytes]
 ) -> tuple[Certificate, ...]:
     """Parse certificates, and check their dates by the node's clock."""
-    from fleetrecover.cluster.certificates import parse_and_check_certificate  # noqa: PLC0415 - imported while the nodes answer
-
     at = datetime.fromtimestamp(datetime.now(UTC).timestamp() + (node.clock_offset or 0.0), UTC)
     return (
         reader.catch_parse_problem(
@@ -210,13 +213,6 @@ def _fill_missing_from_bundle(
 
 def _public_key_digest(pem: bytes) -> str:
     """Return the SHA-256 of a private key's public half. A key that cannot be read matches no certificate."""
-    from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415 - only --like needs these
-    from cryptography.hazmat.primitives.serialization import (  # noqa: PLC0415
-        Encoding,
-        PublicFormat,
-        load_pem_private_key,
-    )
-
     try:
         public = load_pem_private_key(pem, None).public_key()
     except ValueError, TypeError, UnsupportedAlgorithm:
@@ -279,8 +275,6 @@ def _may_be_copied(
 
     The host that lacks a file chooses its path, so it could name any key of the donor. test_only_the_hosts_own_key_is_copied
     """
-    from fleetrecover.cluster.x509 import is_ca_certificate  # noqa: PLC0415 - imported while the nodes answer
-
     files = found.files
     for path, content in ((files.cert, found.cert), (files.ca, found.ca)):
         if path in paths and path != files.key and b"PRIVATE KEY" in content:

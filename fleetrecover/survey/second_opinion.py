@@ -23,6 +23,7 @@ from fleetrecover.shell.peer_port import query_port
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.background import start_in_background
+lazy from fleetrecover.cluster.certificates import parse_and_check_certificate
 
 _SSH_PORT = 22
 _CLIENT_PORT = 2379
@@ -197,8 +198,6 @@ def _query_listener(survey: Survey, reader: NodeReader, witness: NodeFacts, sigh
 
 def _is_signed_by_our_ca(theirs: bytes, ours: CertificateBytes) -> bool | None:
     """Return whether the witness's CA has signed a certificate; None unless it has signed the witness's own."""
-    from fleetrecover.cluster.certificates import parse_and_check_certificate  # noqa: PLC0415 - cryptography is slow to import
-
     now = datetime.now(UTC)
     if not theirs or not parse_and_check_certificate(ours, now).ca_matches:
         return None

@@ -5,6 +5,9 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
+lazy import tomllib
+
+lazy import yaml
 
 from fleetrecover import bounds
 from fleetrecover.language import _
@@ -21,8 +24,6 @@ _LONG_KEY = (
 
 def parse_toml(text: str) -> dict[str, Any]:
     """Return the document. Raises ValueError: OverLimit, or TOMLDecodeError."""
-    import tomllib  # noqa: PLC0415 - `runs` reads journals only, and should start fast
-
     # tomllib needs quadratic time and memory for the parts of a dotted key
     if text.count(".") >= bounds.FILE_DEPTH and re.search(_LONG_KEY, text):
         raise _too_deep_error(bounds.FILE_DEPTH)
@@ -72,16 +73,12 @@ def _too_deep_error(depth: int) -> OverLimit:
 
 def parse_yaml(text: str, loader: Any = None) -> Any:
     """Return the document, built by `loader`, a SafeLoader. Raises OverLimit, ValueError and YAMLError."""
-    import yaml  # noqa: PLC0415 - slow to load, and most commands read no YAML
-
     check_yaml_limits(text)
     return yaml.load(text, loader or yaml.SafeLoader)
 
 
 def check_yaml_limits(text: str) -> None:
     """Measure a document as it would be with its aliases expanded, without building it. Raises OverLimit and YAMLError."""
-    import yaml  # noqa: PLC0415
-
     try:
         _enforce_yaml_limits(yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
     except yaml.YAMLError, UnicodeError:
@@ -99,8 +96,6 @@ class _Open:
 
 
 def _enforce_yaml_limits(events: Iterable[Any]) -> None:
-    import yaml  # noqa: PLC0415
-
     values, stack = 0, [_Open(None, 0, 0)]
     anchors: dict[str | None, tuple[int, int]] = {}  # values and levels
     for event in events:

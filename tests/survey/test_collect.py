@@ -94,7 +94,7 @@ def test_a_member_that_writes_its_database_past_its_wal_is_read_again(monkeypatc
     second = survey(node(1, log(1, [(2, 25)]), status=status(1, healthy=True, leader=1)))
     surveys = iter([first, second])
     monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: next(surveys))
-    monkeypatch.setattr("fleetrecover.survivor.evidence.may_be_electing", lambda _: False)
+    monkeypatch.setattr("fleetrecover.survey.collect.may_be_electing", lambda _: False)
     assert bool(take_survey(first.fleet, FakeTransport({})).healthy_nodes) is read_twice
 
 
@@ -108,7 +108,7 @@ def test_a_member_that_keeps_writing_has_lost_entries_only_if_its_wal_is_behind_
 
     surveys = iter([seen(20, 22), seen(wal_then, 30)])
     monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: next(surveys))
-    monkeypatch.setattr("fleetrecover.survivor.evidence.may_be_electing", lambda _: False)
+    monkeypatch.setattr("fleetrecover.survey.collect.may_be_electing", lambda _: False)
     [member] = take_survey(seen(1, 1).fleet, FakeTransport({})).nodes
     assert Replica.from_node(member).has_lost_wal_entries is has_lost
 

@@ -32,6 +32,7 @@ from fleetrecover.remote.config.resolve import (
 from fleetrecover.remote.config.tokens import Tokens, expand_tilde_path
 from fleetrecover.remote.credentials import Account, SecretKind
 from fleetrecover.util.secrets import register_secrets
+lazy from fleetrecover.runtime import find_script_passwords
 
 DEFAULT_PORT = 22
 _GATEWAY = re.compile(r"(?:(?P<user>.+)@)?(?:\[(?P<bracketed>[^\[\]]+)\]|(?P<host>[^:@\[\]]+))(?::(?P<port>\d+))?")
@@ -227,8 +228,6 @@ class TargetResolver:
         )
         command = found.first_value("proxycommand") if jump is None else None
         if command:
-            from fleetrecover.runtime import find_script_passwords  # noqa: PLC0415 - rarely needed
-
             # Its shell may quote it in an error.
             register_secrets(*find_script_passwords(tokens.expand_proxy_command(command)))
         timeout = self.fleet.ssh.connect_timeout
