@@ -118,13 +118,13 @@ def survey(
         raise UsageError(_("--redact goes with --save FILE"), hint="fleetrecover survey --save FILE --redact")
     with open_fleet() as (fleet, transport):
         if save is None:
-            found = collect.take_survey(fleet, transport)
+            survey = collect.take_survey(fleet, transport)
         else:
-            found = take_and_save_survey(fleet, transport, save, redact=redact)
+            survey = take_and_save_survey(fleet, transport, save, redact=redact)
     if settings.json:
-        print_json(survey_document(found))
+        print_json(survey_document(survey))
     else:
-        print_survey(settings.out, found)
+        print_survey(settings.out, survey)
 
 
 @app.command()
@@ -154,26 +154,26 @@ def diagnose(
         )
     with open_fleet() as (fleet, transport):
         cache = ReadCache()
-        found, options = survey_for_recovery(
+        survey, options = survey_for_recovery(
             fleet, transport, build_recover_options(dead, survivor, base=base, accept_damage=accept_damage), cache=cache
         )
-        diagnosis = _diagnose_and_ask_password(found, options)
-        diagnosis = check_and_conclude(found, diagnosis, transport, options, cache=cache).diagnosis
+        diagnosis = _diagnose_and_ask_password(survey, options)
+        diagnosis = check_and_conclude(survey, diagnosis, transport, options, cache=cache).diagnosis
         diagnosis = collect_lost_keys_for_diagnosis(
-            found, transport, check_snapshots_for_diagnosis(fleet, transport, found, diagnosis)
+            survey, transport, check_snapshots_for_diagnosis(fleet, transport, survey, diagnosis)
         )
-        trials = run_trial_boots(found, diagnosis, transport) if trial else []
-    advice = decide_next_steps(found, diagnosis)
+        trials = run_trial_boots(survey, diagnosis, transport) if trial else []
+    advice = decide_next_steps(survey, diagnosis)
     if settings.fab_options is not None:
         advice = _advise_fab_tasks(advice, diagnosis, survivor)
     if settings.json:
-        document = diagnosis_document(found, diagnosis) | {"next": describe_next(diagnosis, advice)}
-        print_json(document | ({"trial": [asdict(each) for each in trials]} if trial else {}), advice)
+        document = diagnosis_document(survey, diagnosis) | {"next": describe_next(diagnosis, advice)}
+        print_json(document | ({"trial": [asdict(boot) for boot in trials]} if trial else {}), advice)
     else:
-        for each in trials:
-            _print_trial(each)
+        for boot in trials:
+            _print_trial(boot)
         by_fab = None if settings.fab_options is None else advice
-        print_diagnosis(settings.out, found, diagnosis, verbose=settings.verbose, advice=by_fab)
+        print_diagnosis(settings.out, survey, diagnosis, verbose=settings.verbose, advice=by_fab)
     raise typer.Exit(diagnosis.verdict.exit_code)
 
 
@@ -270,29 +270,29 @@ def _make_and_print_plan(
     written: WrittenInventory | None = None,
 ) -> None:
     if origin is not None:
-        found, diagnosis, recovery_plan = plan_from_survey_file(origin, options)
+        survey, diagnosis, recovery_plan = plan_from_survey_file(origin, options)
     else:
         with (
             open_fleet_with_cache(written) as (fleet, transport, cache),
             _rewrite_hints_for_fab("plan", options.survivor),
         ):
-            found, diagnosis, recovery_plan = observe.survey_and_plan(
+            survey, diagnosis, recovery_plan = observe.survey_and_plan(
                 build_recover_environment(fleet, transport, None, cache=cache), options
             )
             if recovery_plan is not None and not recovery_plan.resumed:
                 recovery_plan = replace(
                     recovery_plan,
-                    lost_objects=compute_survivor_choice_losses(found, transport, diagnosis.choice, options.survivor),
+                    lost_objects=compute_survivor_choice_losses(survey, transport, diagnosis.choice, options.survivor),
                 )
-                recovery_plan = collect_survivor_leased_keys(recovery_plan, diagnosis.choice, found, transport)
+                recovery_plan = collect_survivor_leased_keys(recovery_plan, diagnosis.choice, survey, transport)
     if recovery_plan is None:
-        _print_empty_plan(found, diagnosis)
+        _print_empty_plan(survey, diagnosis)
     else:
-        _print_and_save_plan(found, diagnosis, recovery_plan, output)
+        _print_and_save_plan(survey, diagnosis, recovery_plan, output)
 
 
-def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Plan, output: Path | None) -> None:
-    document = plan_document(found, diagnosis, recovery_plan)
+def _print_and_save_plan(survey: Survey, diagnosis: Diagnosis, recovery_plan: Plan, output: Path | None) -> None:
+    document = plan_document(survey, diagnosis, recovery_plan)
     if output is not None:
         write_private(output, format_plan_file(document))
         recovery_plan = replace(recovery_plan, exact=True)
@@ -307,19 +307,19 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
     if settings.json:
         print_json(document | losses_field(recovery_plan.lost_objects))
     elif settings.out.is_terminal and not settings.verbose:
-        print_with_pager(settings.out, lambda out: print_plan_outline(out, found, recovery_plan, diagnosis=diagnosis))
+        print_with_pager(settings.out, lambda out: print_plan_outline(out, survey, recovery_plan, diagnosis=diagnosis))
     else:
-        print_with_pager(settings.out, lambda out: report_console.print_plan(out, found, diagnosis, recovery_plan))
+        print_with_pager(settings.out, lambda out: report_console.print_plan(out, survey, diagnosis, recovery_plan))
     if settings.fab_options is not None:
         print_next_steps(settings.err, as_advice(describe_next_command(recovery_plan, (), settings.fab_options)))
 
 
-def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
+def _print_empty_plan(survey: Survey, diagnosis: Diagnosis) -> None:
     if settings.json:
-        base = {"schema": 1, "cluster": found.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
-        print_json({**base, "excluded": [], "stages": []}, decide_next_steps(found, diagnosis))
+        base = {"schema": 1, "cluster": survey.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
+        print_json({**base, "excluded": [], "stages": []}, decide_next_steps(survey, diagnosis))
     else:
-        print_nothing_to_do(settings.out, found, drop_recover_promises(diagnosis))
+        print_nothing_to_do(settings.out, survey, drop_recover_promises(diagnosis))
 
 
 PlanFile = Annotated[
@@ -427,11 +427,11 @@ def _recover_and_print_report(
 def verify() -> None:
     """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
     with open_fleet() as (fleet, transport):
-        found, options = survey_for_recovery(fleet, transport, RecoverOptions())
-        conclusion = check_and_conclude(found, _diagnose_and_ask_password(found, options), transport, options)
+        survey, options = survey_for_recovery(fleet, transport, RecoverOptions())
+        conclusion = check_and_conclude(survey, _diagnose_and_ask_password(survey, options), transport, options)
     if settings.json:
         rest = {"cluster": fleet.cluster, "verdict": conclusion.verdict.value, "missing": list(conclusion.missing)}
-        advice = decide_next_steps(found, conclusion.diagnosis)
+        advice = decide_next_steps(survey, conclusion.diagnosis)
         print_json(
             verification_document(conclusion.verification)
             | rest
@@ -439,7 +439,7 @@ def verify() -> None:
             advice,
         )
     else:
-        print_verified_cluster(settings.out, found, conclusion, verbose=settings.verbose)
+        print_verified_cluster(settings.out, survey, conclusion, verbose=settings.verbose)
     raise typer.Exit(conclusion.exit_code)
 
 
@@ -478,7 +478,7 @@ def step(
             print_stages(settings.err, [Stage(task, title, (chosen,))], steps=False, commands_of=survey.fleet)
         else:  # each step is printed as it ends
             print_wrapped(settings.err, title, style="bold")
-        adds_voter = any(isinstance(each, AddMember) and not each.learner for each in chosen)
+        adds_voter = any(isinstance(step, AddMember) and not step.learner for step in chosen)
         if adds_voter and len(survey.healthy_nodes) == 1:
             print_message(_("The cluster takes no writes from now until `fab join` has started the new voter."))
         cluster, answer = survey.fleet.cluster, yes

@@ -154,7 +154,7 @@ class RecoveryRun:
         self.prepare_warning_and_binaries(survey, plan)
         begun = self.env.clock()
         self.highest = highest_retained_revision(survey, diagnosis, self.options)
-        causes = [each for each in diagnosis.findings if each.code in INCURABLE and each.waits]
+        causes = [finding for finding in diagnosis.findings if finding.code in INCURABLE and finding.waits]
         attempt = self._confirmed = Attempt(survey, diagnosis, plan)
         while True:
             try:
@@ -473,7 +473,7 @@ class RecoveryRun:
         lost = {} if verification.ok else _unreachable_host_reasons(latest_survey, hosts)
         outcome = self.classify_outcome(plan, verification, lost_a_host=bool(lost))
         verified_at = self.env.clock()
-        kept = mark_snapshots_ahead_of_recovery(
+        kept_snapshots = mark_snapshots_ahead_of_recovery(
             latest_survey, self.env.transport, self.env.events, plan.run, cache=self.env.cache
         )
 
@@ -498,10 +498,10 @@ class RecoveryRun:
         delayed = {**self._control_plane.failed, **kubernetes.delayed}
         has_own_advice = {*kubernetes.failed_kubelets, *kubernetes.spared_kubelets}
         delays = delayed_components_advice(
-            latest_survey, {host: each for host, each in delayed.items() if host not in has_own_advice}
+            latest_survey, {host: delay for host, delay in delayed.items() if host not in has_own_advice}
         )
         conclusion = with_kubernetes_health(predict_final_conclusion(latest_survey, self.options.dead), kubernetes)
-        revisions = [each.revision for each in (proof, self.highest) if each is not None]
+        revisions = [witness.revision for witness in (proof, self.highest) if witness is not None]
         confirmed = (
             self._confirmed.plan if self._confirmed is not None and (failed or self._left_out.later_runs) else plan
         )
@@ -534,12 +534,17 @@ class RecoveryRun:
                 if member.host is None
             ),
             exit_code=_exit_code_from_conclusion(conclusion) if outcome == "recovered" else 0,
-            next_steps=remaining + as_advice(kept, schedules, *delays).postponed(),
+            next_steps=remaining + as_advice(kept_snapshots, schedules, *delays).postponed(),
             guard=self._left_out.guard,
-            has_backups=any(each.original or each.elsewhere for node in latest_survey.nodes for each in node.run_dirs),
+            has_backups=any(
+                run_dir.original or run_dir.elsewhere for node in latest_survey.nodes for run_dir in node.run_dirs
+            ),
             cleaning=CLEAN_FINISHED if can_clean else "",
             method=self.method,
-            excluded=(*(each for each in self.excluded if each.host not in failed), *_list_failed_as_excluded(failed)),
+            excluded=(
+                *(excluded for excluded in self.excluded if excluded.host not in failed),
+                *_list_failed_as_excluded(failed),
+            ),
             revision=confirmed.revision,
             dead=tuple(name for name in absent_hosts if name in plan.dead and name not in failed),
             unreachable=(*lost, *(name for name in plan.postponed_hosts if not survey.node(name).is_accessible)),
@@ -623,8 +628,8 @@ def _with_remaining_outage_causes(report: RecoveryReport, causes: Sequence[Findi
     advice = report.next_steps
     for cause in causes:
         if cause.advice not in advice.text:  # the final diagnosis may have it already
-            own = finding_as_advice(cause)
-            advice = advice + own.postponed() if cause.declared.can_wait else own + advice
+            cure = finding_as_advice(cause)
+            advice = advice + cure.postponed() if cause.declared.can_wait else cure + advice
     return replace(
         report,
         exit_code=report.exit_code or Verdict.DEGRADED.exit_code,
