@@ -24,6 +24,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from tests import changed
 from tests.combinations.rows import ROWS, Row
 
 COUNT = 24
@@ -86,13 +87,20 @@ def select(items, store, number):
 
 def pytest_addoption(parser):
     parser.addoption("--slice", type=int, choices=NUMBERS, help="run only this slice of the slow tier")
+    parser.addoption(
+        "--changed", action="store_true", help="add the slow tests of the last commits' files to the slice"
+    )
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
     config.stash[SLOW_TESTS] = [item for item in items if item.get_closest_marker("slow")]
     if config.option.slice:
-        chosen = select(items, Store.load(), config.option.slice)
+        store = Store.load()
+        chosen = select(items, store, config.option.slice)
+        if config.option.changed:
+            others = [item for item in config.stash[SLOW_TESTS] if item not in chosen and not row_of(item)]
+            chosen += changed.select(estimate_seconds(others, store), changed.list_changed_files(config.rootpath))
         config.hook.pytest_deselected(items=list(set(items) - set(chosen)))
         items[:] = chosen
 
