@@ -363,6 +363,11 @@ def list_run_backups(survey: Survey, run: str) -> list[tuple[NodeFacts, KeptData
     return found
 
 
+def highest_original_revision(survey: Survey, run: str) -> int:
+    """Return the highest revision among the run's readable backups of the data from before it, or 0."""
+    return max((data.revision or 0 for __, data in list_run_backups(survey, run) if is_original_data(data)), default=0)
+
+
 def is_original_data(data: KeptData) -> bool:
     """Return whether the backup is the data that was in place before the run."""
     return data.part.endswith("/original")

@@ -104,9 +104,10 @@ def _build_keep_action(target: str, *lines: Script | Template) -> Action:
     return action_with_default_umask("keep-snapshot", *script, timeout=limits.COPY)
 
 
-def move_snapshots_back(record: str) -> Action:
-    """Undo the moves in the file `record`, where the old name is free."""
-    return action_with_default_umask("move-snapshots-back", load_node_script("snapshot-move-back.sh", record=record))
+def move_snapshots_back(record: str, revision: int) -> Action:
+    """Undo the moves in the file `record`, of the snapshots up to `revision` whose old name is free."""
+    script = load_node_script("snapshot-move-back.sh", record=record, revision=revision)
+    return action_with_default_umask("move-snapshots-back", script)
 
 
 def _for_each_directory(directories: Sequence[str], line: Script) -> Script:

@@ -75,9 +75,8 @@ def make_catalogue(
         key = (file.identity, file.state) if file.identity else number
         groups.setdefault(key, []).append(file)
     rows = [SnapshotRow(tuple(group)) for group in groups.values()]
-    # A time in the future is a wrong clock's, and sorts as the oldest.
-    limit = (now or END_OF_TIME) + AHEAD
-    rows.sort(key=lambda row: (row.time <= limit, row.time, row.revision, row.written, row.names[0]), reverse=True)
+    rows = [replace(row, is_from_future=row.time > (now or END_OF_TIME) + AHEAD) for row in rows]
+    rows.sort(key=lambda row: (not row.is_from_future, row.time, row.revision, row.written, row.names[0]), reverse=True)
     latest = find_latest(rows)
     newest = latest.row if latest is not None and not latest.rivals else None
     done = tuple(replace(row, newest=row is newest, loss=estimate_restore_loss(row, best)) for row in rows)
@@ -109,8 +108,10 @@ def list_files_called(catalogue: Catalogue, wanted: str) -> list[SnapshotCopy]:
     else:
         name = wanted
     called = [file for file in files if name in (file.name, strip_archive_suffix(file.name))]
-    # A kept file answers to its old name only until a new file takes that name.
-    return called or [file for file in files if name in (file.original_name, strip_archive_suffix(file.original_name))]
+    # A kept file answers to its old name only until a new file on its host takes that name.
+    taken = {file.location for file in called}
+    others = [file for file in files if file.location not in taken]
+    return called + [file for file in others if name in (file.original_name, strip_archive_suffix(file.original_name))]
 
 
 def select_snapshot(catalogue: Catalogue, wanted: str) -> SnapshotRow:

@@ -116,6 +116,7 @@ class SnapshotRow:
     files: tuple[SnapshotCopy, ...]
     newest: bool = False
     loss: RestoreLoss | None = None
+    is_from_future: bool = False  # so its time is a wrong clock's
 
     @property
     def first_copy(self) -> SnapshotCopy:

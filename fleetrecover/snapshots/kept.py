@@ -14,6 +14,7 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.apply.events import Events
+from fleetrecover.cluster.lineage import highest_original_revision
 from fleetrecover.cluster.runs import run_by_id, run_paths
 from fleetrecover.errors import CommandFailed, FormatError, RemoteError
 from fleetrecover.etcd import bbolt, snapshot
@@ -98,7 +99,7 @@ def describe_coming_moves(survey: Survey, transport: Transport, cache: ReadCache
         return ()
     note = _(
         "snapshots with the data that is given up will move to {directory}, so that no job overwrites them: {names}. "
-        "An undo moves them back",
+        "An undo that brings their data back moves them back",
         directory=commands.kept_directory(survey.fleet.etcd.snapshots),
         names=_abbreviate(names),
     )
@@ -136,11 +137,12 @@ def keep_marked_snapshots(
 
 
 def move_kept_snapshots_back(survey: Survey, transport: Transport, events: Events, run: str) -> None:
-    """Return the snapshots that an undone run has moved to their names, unless a new file has taken one."""
+    """Return the snapshots whose data an undo has brought back to their names. `survey` has read the run's backups."""
+    revision = highest_original_revision(survey, run)
 
     def move_on_host(host: Host) -> None:
         record = run_paths(survey.node(host.name), run).path_of(_RECORD)
-        run_action_or_raise(transport, host, commands.move_snapshots_back(record))
+        run_action_or_raise(transport, host, commands.move_snapshots_back(record, revision))
 
     hosts = [node.host for node, __ in run_by_id(survey, run).dirs if node.is_accessible]
     for name, result in fan_out(hosts, move_on_host).items():

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from enum import Enum, auto
 
 from fleetrecover.snapshots.copies import AHEAD, SnapshotCopy, SnapshotRow, SnapshotState
-from fleetrecover.snapshots.names import series_of_name
+from fleetrecover.snapshots.names import sorts_before
 from fleetrecover.snapshots.newest import RIVALS, open_newest_snapshots
 
 END_OF_TIME = datetime.max.replace(tzinfo=UTC) - AHEAD
@@ -71,12 +71,10 @@ def _comes_after(row: SnapshotRow, rival: SnapshotRow) -> bool:
     if last_write is WriteFate.CONTAINED:
         return True
     if row.taken is not None and rival.taken is not None:
-        return row.taken >= rival.taken
+        return row.taken >= rival.taken and (rival.is_from_future or not row.is_from_future)
     # The content says nothing. A copy changes a file's time and a job may repeat its names, so neither may disagree.
-    sorts_before = any(
-        name < other and series_of_name(name) == series_of_name(other) for name in row.names for other in rival.names
-    )
-    return last_write is WriteFate.COMPACTED and row.written >= rival.written and not sorts_before
+    is_named_earlier = any(sorts_before(name, other) for name in row.names for other in rival.names)
+    return last_write is WriteFate.COMPACTED and row.written >= rival.written and not is_named_earlier
 
 
 def find_last_write_of(earlier: SnapshotRow, *, within: SnapshotRow) -> WriteFate:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.bumps import bump_proofs_in_effect
 from fleetrecover.cluster.instances import own_instance_name
-from fleetrecover.cluster.lineage import is_original_data, list_run_backups
+from fleetrecover.cluster.lineage import highest_original_revision
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import run_by_id, run_paths
 from fleetrecover.diagnosis.result import Diagnosis
@@ -101,8 +101,7 @@ def release_marks_of_undone_restore(survey: Survey, transport: Transport, events
     A snapshot that is ahead of the old data too, as of a cluster that was wiped, stays marked.
     test_after_an_undo_only_a_snapshot_ahead_of_the_old_data_stays_marked
     """
-    originals = [data for __, data in list_run_backups(survey, run) if is_original_data(data)]
-    revision = max((data.revision or 0 for data in originals), default=0)
+    revision = highest_original_revision(survey, run)
     paths = SchedulePaths(survey.fleet.etcd.snapshots)
 
     def release_on_host(host: Host) -> None:

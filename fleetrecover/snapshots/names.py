@@ -19,6 +19,7 @@ _K3S = re.compile(r"([^-]+-.+-)(1\d{9})")
 """The names of k3s and RKE2: a prefix, the node, and the Unix time."""
 _RANCHER_WORD = re.compile(r"^(c-[a-z0-9]+-[rm])[ls]?-[a-z0-9]+")
 """Rancher's names begin with the cluster's ID, `r` for recurring or `m` for manual, the storage, and a random word."""
+_DATE = re.compile(r"(20\d\d)-?(\d\d)-?(\d\d)")
 _KEPT_PREFIX = re.compile(r"^revision-\d+(?:\.\d+)?-")
 
 
@@ -73,6 +74,20 @@ def series_of_name(name: str) -> str:
     if parse_exact_time(name) or _RANCHER_WORD.match(name):
         return re.sub(_RFC_3339, "*", bare)
     return re.sub(r"\d", "0", bare)
+
+
+def sorts_before(name: str, other: str) -> bool:
+    """Return whether two names suggest that the first is the older file. That proves nothing, so it only leads to a question.
+
+    >>> sorts_before("etcd-01.db", "etcd-02.db"), sorts_before("old-20250101.db", "etcd-2026-01-01.db")
+    (True, True)
+    >>> sorts_before("Fri.db", "Thu.db")
+    False
+    """
+    if series_of_name(name) == series_of_name(other):
+        return name < other
+    date, other_date = _DATE.search(name), _DATE.search(other)
+    return date is not None and other_date is not None and date.groups() < other_date.groups()
 
 
 def is_series_of_one_cluster(name: str) -> bool:

@@ -75,8 +75,9 @@ def fetch(cluster, wanted):
     return finder.find_and_fetch(wanted, cluster.directory)[1].content.revision
 
 
-def undo(cluster, run="r0"):
-    cluster.run_dirs, events = (RunDir(run, f"{TOP}/runs/{run}", None),), mock.Mock()
+def undo(cluster, run="r0", old_revision=10**6):
+    backup = KeptData(f"{TOP}/runs/{run}/original", revision=old_revision)
+    cluster.run_dirs, events = (RunDir(run, f"{TOP}/runs/{run}", None, original=True, kept=(backup,)),), mock.Mock()
     move_kept_snapshots_back(cluster.survey(), cluster, events, run)
     return [call.args[0] for call in events.note.call_args_list]
 
@@ -98,6 +99,23 @@ def test_a_name_that_a_job_may_use_again_moves_as_planned_and_an_undo_moves_it_b
     assert name not in cluster.files() and fetch(cluster, name) == fetch(cluster, f"{name}@etcd1") == revision
     assert undo(cluster) == undo(cluster) == []
     assert (cluster.path_of("etcd1", name).stat().st_ino, cluster.kept_files()) == (inode, set())
+
+
+@pytest.mark.parametrize(("lacking", "stays"), [(0, False), (1, True)])
+def test_an_undo_leaves_a_snapshot_in_kept_if_the_old_data_lacks_its_writes(cluster, lacking, stays):
+    _, *restored = take(cluster)
+    name, revision, _ = take(cluster, "nightly.db")
+    cluster.restore(*restored)
+    assert undo(cluster, old_revision=revision - lacking) == []
+    assert (name not in cluster.files()) == stays
+    assert bool(cluster.kept_files()) == stays
+
+
+def test_an_older_file_on_another_host_does_not_take_the_name_of_a_moved_one(cluster):
+    _, *restored = take(cluster, "nightly.db", "etcd2")
+    _, revision, _ = take(cluster, "nightly.db")
+    cluster.restore(*restored)
+    assert fetch(cluster, "nightly.db") == revision
 
 
 def test_a_new_file_takes_the_name_and_neither_an_undo_nor_a_later_run_touches_it(cluster):

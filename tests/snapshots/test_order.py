@@ -62,6 +62,15 @@ DIRECTORIES = {
     "compacting, one file time": ([("etcd-01.db", 1, snapshot_at(10)), ("etcd-02.db", 1, snapshot_at(20))], 20),
     "compacting, an older file": ([("etcd-01.db", 1, snapshot_at(10)), ("etcd-02.db", 2, snapshot_at(20))], (20, 10)),
     "compacting, an earlier name": ([("etcd-02.db", 2, snapshot_at(10)), ("etcd-01.db", 1, snapshot_at(20))], (20, 10)),
+    "compacting, a dated file was fetched": (
+        [(rke(2), 2, snapshot_at(10)), ("before-rebuild-20250101.db", 1, snapshot_at(20))],
+        (20, 10),
+    ),
+    "compacting, a dated file of today": ([(rke(2), 2, snapshot_at(10)), ("x-20270115.db", 1, snapshot_at(20))], 20),
+    "compacting, a fixed date": (
+        [("k8s-20240115-Thu.db", 25, snapshot_at(10)), ("k8s-20240115-Fri.db", 1, snapshot_at(20))],
+        20,
+    ),
     "compacted before the write": (
         [("a.db", 2, snapshot_at(10)), ("b.db", 1, snapshot_of({20: (b"key", b"")}, compacted=9))],
         (20, 10),
@@ -117,6 +126,13 @@ def test_every_command_finds_the_same_latest_or_the_same_doubt(cluster, monkeypa
         assert ("unknown which" in listed) == is_doubtful
         assert ("(newest)" in listed) == (not is_doubtful)
         assert cluster.check() == []
+
+
+def test_a_time_in_the_future_does_not_put_a_snapshot_after_its_rival(cluster):
+    lay_out(cluster, [("old.db", 50, leased(900, -9000)), *nights(2)])
+    with pytest.raises(Refused, match="unknown which") as refusal:
+        restore(cluster, "latest")
+    assert type_each(cluster, refusal.value.hint) == (900, 99)
 
 
 @pytest.fixture

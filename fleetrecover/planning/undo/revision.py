@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.bumps import highest_served_revision
-from fleetrecover.cluster.lineage import is_original_data, list_run_backups
+from fleetrecover.cluster.lineage import highest_original_revision
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import Run, RunState, list_runs, run_by_id
@@ -82,8 +82,7 @@ def has_run_served(survey: Survey, run: str, written_since: int | None) -> bool:
 
 def is_old_data_below_served_revision(survey: Survey, run: str) -> bool:
     """Return whether every readable backup of the run is below a revision that clients may have seen."""
-    old = [data.revision or 0 for __, data in list_run_backups(survey, run) if is_original_data(data)]
-    return max(old, default=0) < highest_served_revision(survey)
+    return highest_original_revision(survey, run) < highest_served_revision(survey)
 
 
 def has_undo_begun_to_hold(survey: Survey, runs: Iterable[str]) -> bool:
