@@ -412,7 +412,8 @@ def mark_run_state(paths: RunPaths, state: str, proof: Mapping[str, object] | No
 def mark_undo_open(paths: RunPaths, choice: str, index: int | None = None) -> Action:
     """Record that an undo of the run is open on a node, and its `choice` for the revision: raise, keep or hold."""
     record = choice if index is None else f"{choice} {index}"
-    lines = sh_lines(t"echo {record} > {paths.path_of('undoing')}", flush_path(paths.root))
+    reopen = t"rm -f {paths.path_of('undone')}"  # an undo that releases held members is open again
+    lines = sh_lines(reopen, t"echo {record} > {paths.path_of('undoing')}", flush_path(paths.root))
     return Action.from_lines("mark-undoing", *lines).with_outline()
 
 

@@ -235,6 +235,7 @@ def other_effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield partial(_restart, world, host, about.name)
         case "BeginUndo":
             choice = {"undo_raises": about.raises, "undo_holds": about.holds, "held_index": about.held_index}
+            yield partial(_mark, host, step.paths.run, undone=False)
             yield partial(_mark, host, step.paths.run, undoing=True, **choice)
         case "CancelUndo":
             yield partial(

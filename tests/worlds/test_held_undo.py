@@ -119,6 +119,24 @@ def test_the_offered_undo_starts_held_members_beside_an_unreachable_host() -> No
     assert [host.name for host in oracle.serving(world)] == ["n1", "n2"]
 
 
+def test_an_undo_that_releases_held_members_is_resumed_wherever_it_was_interrupted() -> None:
+    start = serving(3, writes=5)
+    off(start, "n2", "n3")
+    assert type_in(start, Command("recover", frozenset({"n2", "n3"}))).code == 10
+    release = Command("undo", run=start.last_run, keep_revision=True)
+    type_in(start, UNDO)
+    on(start, "n2")
+    for moment in itertools.count(1):
+        world = start.copy()
+        world.hazard = Hazard(moment, "interrupt")
+        if type_in(world, release).code != 130:
+            break
+        world.hazard = None
+        type_in(world, release)
+        assert [host.name for host in oracle.serving(world)] == ["n1", "n2"], moment
+    assert moment > 3
+
+
 def test_an_undo_that_releases_held_members_moves_no_disk_that_was_put_back() -> None:
     world, _ = held_with_disks_back()
     disks = [host.disk for host in world.hosts[1:]]

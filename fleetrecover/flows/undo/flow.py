@@ -388,8 +388,8 @@ def advise_on_revision(run: str, *, holds: bool, is_lowered: bool) -> Advice:
         recover=RECOVER,
     )
     anyway = _(
-        "Or start them at the old revision. After that, as after a start by hand, restart the API servers first, and then "
-        "every other client that watches: `{command}`",
+        "Or keep the old revision, and start those that ran before the run. After that, as after a start by hand, restart "
+        "the API servers first, and then every other client that watches: `{command}`",
         command=Rerun(("undo", run, "--keep-revision")),
     )
     absent = _("Note: {note}", note=u.ABSENT_QUORUM) if is_lowered else None
