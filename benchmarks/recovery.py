@@ -66,7 +66,7 @@ from fleetrecover.lab.drill import query_leader
 from tests.e2e.conditions import watching
 from tests.e2e.proxy import Line, Proxy, proxied
 from tests.e2e.rolling_snapshots import KEPT
-from tests.e2e.test_networks import inventory
+from tests.e2e.tool import inventory
 from tests.terminal import on_terminal
 
 ROOT = Path(__file__).parents[1]

@@ -12,7 +12,7 @@ from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import ContainerManualCommands
 from fleetrecover.runtime.static_pod import PodManualCommands
 from fleetrecover.runtime.systemd import ServiceManualCommands
-from tests.test_layers import all_nodes
+from tests.sources import all_nodes
 
 TESTS = Path(__file__).parent
 SOURCE = TESTS.parent / "fleetrecover"

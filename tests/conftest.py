@@ -15,6 +15,7 @@ from fleetrecover.lab import gobuild
 from fleetrecover.language import set_language
 from fleetrecover.util import secrets, signals
 
+pytest.register_assert_rewrite("tests.e2e.builders", "tests.e2e.past", "tests.e2e.pods", "tests.worlds.undone")
 pytest_plugins = ["tests.machine", "tests.slices"]
 
 settings.register_profile("no-clock", deadline=None)

@@ -12,11 +12,10 @@ from pathlib import Path, PurePath
 import pytest
 
 from fleetrecover import steps
+from tests.sources import MODULES, PACKAGE, ROOT, layer_of, modules_of, nodes_of, tree_of
 
 pytestmark = pytest.mark.long
 
-ROOT = Path(__file__).parents[1]
-PACKAGE = ROOT / "fleetrecover"
 
 READERS = ("survey", "inventory", "remote")
 """They read hosts and files. They lie below the layers that judge and plan, so that a survey knows nothing of plans."""
@@ -45,35 +44,6 @@ LAYERS = (
 
 PURE = [layer for layer in LAYERS[LAYERS.index("checks") : LAYERS.index("model") + 1] if layer not in READERS]
 """The core: values in, values out."""
-
-
-def name_of(path):
-    return ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
-
-
-MODULES = {name_of(path): path for path in sorted(PACKAGE.rglob("*.py"))}
-
-
-def layer_of(module):
-    return [*module.split("."), "__init__"][1]
-
-
-def modules_of(*layers):
-    return [module for module in MODULES if layer_of(module) in layers]
-
-
-@cache
-def tree_of(path):
-    return ast.parse(path.read_text())
-
-
-@cache
-def all_nodes(path):
-    return list(ast.walk(tree_of(path)))
-
-
-def nodes_of(module, kind):
-    return [node for node in all_nodes(MODULES[module]) if isinstance(node, kind)]
 
 
 @cache

@@ -1,30 +1,37 @@
-"""Tests share code through a `builders.py` beside them, not by importing each other."""
+"""Tests share code through a helper module beside them, such as `builders.py`, and a failed assertion shows its values."""
 
 import ast
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[1]
-FOLDERS = ("tests.planning.", "tests.flows.", "tests.cluster.", "tests.kubernetes.", "tests.history.", "tests.endings.")
 
 
-def imported_names(path):
-    """Yield the full dotted name of everything that the file imports."""
+def imported_names(node, path):
+    """Return the full dotted name of everything that a statement of this file imports."""
     package = path.relative_to(ROOT).parent.parts
-    for node in ast.walk(ast.parse(path.read_text())):
-        if isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
-        elif isinstance(node, ast.ImportFrom):
-            parent = package[: len(package) + 1 - node.level] if node.level else ()
-            yield from (".".join(filter(None, (*parent, node.module, alias.name))) for alias in node.names)
+    if isinstance(node, ast.Import):
+        return [alias.name for alias in node.names]
+    if isinstance(node, ast.ImportFrom):
+        parent = package[: len(package) + 1 - node.level] if node.level else ()
+        return [".".join(filter(None, (*parent, node.module, alias.name))) for alias in node.names]
+    return []
 
 
-def test_no_test_module_is_imported_into_or_out_of_the_regrouped_folders():
+def hides_comparison(node):
+    match node:
+        case ast.Assert(test=ast.Compare(left=ast.Tuple(elts=values))):
+            return any(isinstance(value, ast.Compare) for value in values)
+    return False
+
+
+@pytest.mark.long
+def test_no_test_module_is_imported_and_no_tuple_hides_a_comparison():
     found = []
-    for folder in ("tests", "benchmarks", "scripts"):
-        for path in (ROOT / folder).rglob("*.py"):
-            module = ".".join(path.relative_to(ROOT).with_suffix("").parts)
-            for name in imported_names(path):
-                is_from_test_module = name.startswith("tests.") and ".test_" in name
-                if is_from_test_module and (module.startswith(FOLDERS) or name.startswith(FOLDERS)):
-                    found.append(f"{module} imports {name}")
+    for path in (path for folder in ("tests", "benchmarks", "scripts") for path in (ROOT / folder).rglob("*.py")):
+        for node in ast.walk(ast.parse(path.read_text())):
+            tests = [name for name in imported_names(node, path) if name.startswith("tests.") and ".test_" in name]
+            if tests or hides_comparison(node):
+                found.append(f"{path.relative_to(ROOT)}:{node.lineno}")
     assert found == []

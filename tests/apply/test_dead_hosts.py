@@ -10,7 +10,8 @@ from fleetrecover.apply import driver as module
 from fleetrecover.apply.unreachable_hosts import DeadMemberResponds, require_hosts_still_dead
 from fleetrecover.errors import Unreachable
 from fleetrecover.facts import Sighting
-from tests.apply.test_membership import URL, Bench, Cluster, Engine, Listed
+from tests.apply.builders import URL, Bench
+from tests.fakes.cluster import Cluster, Engine, Listed
 from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
 

@@ -4,10 +4,7 @@ import pytest
 
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps.containers import RestartHung
-from tests.apply import test_waiting
 from tests.fakes.transport import failed
-
-bench = test_waiting.bench
 
 
 @pytest.mark.parametrize(

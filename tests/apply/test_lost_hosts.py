@@ -14,10 +14,7 @@ from fleetrecover.model import SshSettings
 from fleetrecover.remote import WaitTimeout
 from fleetrecover.shell import activity
 from fleetrecover.shell.paths import RunPaths
-from tests.apply import test_waiting
 from tests.fakes.transport import failed
-
-bench = test_waiting.bench
 
 
 def away_until(bench, moment):

@@ -1,9 +1,7 @@
 """What a step asks, waits for and repeats besides acting: starting, joining, promoting, and taking back a join that failed."""
 
-import subprocess
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -13,90 +11,13 @@ from fleetrecover.apply.instances import extract_error_line
 from fleetrecover.apply.membership import await_joined, build_joiner_initial_cluster, remove_failed_learner
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Unreachable
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import Container
 from fleetrecover.model import Command, Host
-from fleetrecover.records.journal import Journal
 from fleetrecover.remote import WaitTimeout
-from fleetrecover.shell.paths import RunPaths
-from tests.apply.test_stages import Conversations, Onlooker
-from tests.etcd.writers import WalWriter, add
-from tests.fakes import surveys
+from tests.apply.builders import ADD, JOIN, PATHS, PROMOTE, REMOVE, START, URL, Bench, Onlooker
 from tests.fakes.cluster import Cluster, Engine, Listed
-from tests.fakes.drivers import recovery_driver
-from tests.fakes.nodes import make_container
-from tests.fakes.silent import Silent
-from tests.fakes.transport import Reply, failed
+from tests.fakes.transport import failed
 
-PATHS = RunPaths("/d.fleetrecover", "r1")
-URL = {1: "https://10.0.0.1:2380", 2: "https://10.0.0.2:2380"}
-OWN: dict[int, Container] = {number: make_container(number, 2) for number in (1, 2)}
-JOIN = s.Join("etcd2", PATHS, "/d", "etcd1", OWN[2].spec, "etcd-join", "etcd-n2", (URL[2],), "0:0", "0700")  # type: ignore[arg-type]
-PROMOTE = s.Promote("etcd2", PATHS, "/d", "etcd1", (URL[2],))
-ADD = s.AddMember("etcd2", PATHS, "/d", "etcd1", "n2", (URL[2],), learner=True)
-
-
-LOOKS = ("container-state", "endpoint-status", "member-files", "wal-file")
-REMOVE = s.RemoveMember("etcd2", PATHS, "/d", "etcd1", 7, "n2", "its data is gone")
 UPDATE = s.UpdateMember("etcd2", PATHS, "/d", "etcd1", 7, "n2", ("https://10.0.0.9:2380",))
-
-
-class Bench:
-    """An driver over two nodes of one cluster, with a clock of its own."""
-
-    def __init__(self, tmp_path: Path, cluster: Cluster) -> None:
-        self.cluster = cluster
-        self.now = 0.0
-        self.disk = tmp_path / "disk"
-        more: dict[str, Any] = {"run etcd-join": self.joins, "start": self.starts, "run etcd": self.starts}
-        more |= dict.fromkeys(("member-files", "wal-file"), self.on_disk)
-        self.transport = Conversations({host: cluster.answers(host, **more) for host in cluster.engines})
-        nodes = [surveys.node(number, containers=(OWN[number],)) for number in (1, 2)]
-        self.journal = Journal(tmp_path / "r1.jsonl", "r1")
-        self.driver = recovery_driver(
-            surveys.survey(*nodes),
-            self.transport,
-            "t",
-            self.journal,
-            Silent(),  # type: ignore[arg-type]
-            self.sleep,
-            lambda: self.now,
-        )
-        self.comes = True
-        self.members_in_log: tuple[int, ...] = ()  # itself alone, where nothing is said
-
-    def sleep(self, seconds: float) -> None:
-        self.now += seconds
-
-    def joins(self, host: Host, _: Command) -> str:
-        """The joiner's container starts; its etcd, if it comes, names itself."""
-        self.cluster.engines[host.name].containers["etcd-join"] = ("running" if self.comes else "exited", "r1", "j")
-        if self.comes:
-            self.cluster.serving[host.name] = 7
-        return ""
-
-    def starts(self, host: Host, _: Command) -> str:
-        if self.comes:
-            self.cluster.serving[host.name] = 1
-        return ""
-
-    def on_disk(self, host: Host, command: Command) -> Reply:
-        """What etcd has written, read by the program's own scripts: the log of the member that serves there."""
-        if host.name in self.cluster.serving:
-            me = self.cluster.serving[host.name]
-            writer = WalWriter(node_id=me, cluster_id=9).open()
-            for index, member in enumerate(self.members_in_log or (me,), 1):
-                writer.change(1, index, add(member, "n"))
-            (self.disk / "member/wal").mkdir(parents=True, exist_ok=True)
-            for name, content in writer.state(1, 1, len(self.members_in_log) or 1).done():
-                (self.disk / "member/wal" / name).write_bytes(content)
-        script = command.script
-        if str(self.disk) not in script:  # the paths of a listing are those that it was given
-            script = script.replace("/d/member", f"{self.disk}/member")
-        done = subprocess.run(["sh"], input=script.encode(), capture_output=True, check=False)
-        return Reply(done.stdout, done.stderr, done.returncode)
-
-    def names(self, host: str | None = None) -> list[str]:
-        return [name for name in self.transport.names(host) if name not in LOOKS]
 
 
 @pytest.fixture
@@ -106,8 +27,6 @@ def bench(tmp_path: Path) -> Bench:
 
 
 # --- starting ---
-
-START = s.StartOriginal("etcd1", PATHS, "/d", "own1", "etcd", "always")
 
 
 def test_a_member_that_is_started_is_waited_for(bench: Bench) -> None:

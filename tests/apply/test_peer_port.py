@@ -9,7 +9,8 @@ import pytest
 from fleetrecover.apply.peer_port import require_peer_port_reachable
 from fleetrecover.model import Result
 from fleetrecover.shell.peer_port import listen_on_port
-from tests.apply.test_membership import ADD, URL, Bench, Cluster, Engine, Listed
+from tests.apply.builders import ADD, URL, Bench
+from tests.fakes.cluster import Cluster, Engine, Listed
 from tests.fakes.transport import FakeTransport
 
 

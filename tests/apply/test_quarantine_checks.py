@@ -19,7 +19,8 @@ from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.records.journal import Journal
 from fleetrecover.shell import probes
 from fleetrecover.shell.paths import RunPaths
-from tests.etcd.test_seed import REVOKE, written
+from tests.apply.builders import hashed, members, quarantine_answers, status
+from tests.etcd.builders import REVOKE, written
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver
 from tests.fakes.logs import log
@@ -30,37 +31,6 @@ PATHS = RunPaths("/d.fleetrecover", "r1")
 ISOLATED = s.ResetInIsolation("etcd1", PATHS, "/d", ContainerSpec("img"), "quarantine", 1, 40)
 
 
-def status(member: int = 1, revision: int = 41) -> bytes:
-    header = {"cluster_id": 9, "member_id": member, "revision": revision, "raft_term": 3}
-    body = {"header": header, "version": "3.4.23", "dbSize": 4096, "leader": member, "raftIndex": 60, "raftTerm": 3}
-    return json.dumps([{"Endpoint": "e", "Status": body}]).encode()
-
-
-def members(**urls: str) -> bytes:
-    """Members by `m` and their id: `m1="https://…"`."""
-    rows = [
-        {"ID": int(key[1:]), "name": f"n{key[1:]}", "peerURLs": [url], "clientURLs": []} for key, url in urls.items()
-    ]
-    return json.dumps({"header": {"cluster_id": 9}, "members": rows}).encode()
-
-
-def hashed(compacted: int = 0) -> bytes:
-    return json.dumps(
-        [{"Endpoint": "e", "HashKV": {"header": {"revision": 41}, "hash": 7, "compact_revision": compacted}}]
-    ).encode()
-
-
-def answers(**more: Any) -> dict[str, Any]:
-    good = {
-        "container-state": b'[{"State": {"Status": "running"}}]',
-        "endpoint-health": b"http://127.0.0.1:2379 is healthy: successfully committed proposal",
-        "endpoint-status": status(),
-        "member-list": members(m1="https://10.0.0.1:2380"),
-        "hashkv": hashed(),
-    }
-    return good | more
-
-
 def driver(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) -> Driver:
     found = nodes or (surveys.node(1),)
     journal = Journal(tmp_path / "state" / "prod" / "r1.jsonl", "r1")
@@ -68,7 +38,7 @@ def driver(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) -
 
 
 def test_an_isolated_etcd_yields_its_revision_hash_and_ids_as_proof(tmp_path: Path) -> None:
-    proof = await_revision_and_hash(driver(tmp_path, {"etcd1": answers()}), ISOLATED)
+    proof = await_revision_and_hash(driver(tmp_path, {"etcd1": quarantine_answers()}), ISOLATED)
     assert (proof.revision, proof.hash, proof.member_id, proof.cluster_id) == (41, 7, 1, 9)
 
 
@@ -86,7 +56,9 @@ def test_an_isolated_etcd_with_a_lower_revision_or_other_members_fails_the_proof
 ) -> None:
     with pytest.raises(CommandFailed, match=said):
         await_revision_and_hash(
-            driver(tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}),
+            driver(
+                tmp_path, {"etcd1": quarantine_answers(**{key.replace("_", "-"): value for key, value in more.items()})}
+            ),
             ISOLATED,
         )
 
@@ -98,7 +70,9 @@ def test_an_isolated_etcd_with_a_lower_revision_or_other_members_fails_the_proof
 def test_lease_expiries_in_the_copy_are_excluded_from_the_proof(
     tmp_path: Path, ended: int, least: int, compacted: int, proven: tuple[int, int]
 ) -> None:
-    said = answers(ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted))
+    said = quarantine_answers(
+        ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted)
+    )
     copy = BootResult(59 - ended, probes.read_byte_ranges("/booted.wal", [(0, 1 << 16)]))
     proof = await_revision_and_hash(driver(tmp_path, {"etcd1": said}), replace(ISOLATED, min_revision=least), copy)
     assert (proof.revision, proof.hash) == proven
@@ -106,7 +80,7 @@ def test_lease_expiries_in_the_copy_are_excluded_from_the_proof(
 
 def test_an_isolated_etcd_at_exactly_the_expected_revision_passes(tmp_path: Path) -> None:
     more = {"endpoint-status": status(revision=40)}
-    assert await_revision_and_hash(driver(tmp_path, {"etcd1": answers() | more}), ISOLATED).revision == 40
+    assert await_revision_and_hash(driver(tmp_path, {"etcd1": quarantine_answers() | more}), ISOLATED).revision == 40
 
 
 @pytest.mark.parametrize(
@@ -149,7 +123,9 @@ def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
         "*": b"",
     }
     step = replace(ISOLATED, bump=1000, boots_once=True)
-    proof = bump.hash_keys_and_bump(driver(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
+    proof = bump.hash_keys_and_bump(
+        driver(tmp_path, {"etcd1": quarantine_answers(**said)}), step, lambda: booted.append(1)
+    )
     assert (len(patched), len(booted)) == (patches, boots)
     assert (proof and (proof.served_revision, proof.compact_revision, proof.hash)) == (
         (1041, 1041, 7) if patches else None
@@ -164,7 +140,7 @@ def test_an_older_etcd_lists_its_keys_instead_and_must_have_saved_them(tmp_path,
     )
     monkeypatch.setattr(bump, "_patch_database_revision", lambda *arguments: patched.append(arguments))
     said = {"bump-content": b"keys 3\n" + b"0" * 11 + b"7" * 53 + b"\n", "*": b""}
-    work, step = driver(tmp_path, {"etcd1": answers(**said)}), replace(ISOLATED, bump=1000, boots_once=True)
+    work, step = driver(tmp_path, {"etcd1": quarantine_answers(**said)}), replace(ISOLATED, bump=1000, boots_once=True)
     if stopped_at < 41:
         with pytest.raises(CommandFailed, match="before it had saved revision 41"):
             bump.hash_keys_and_bump(work, step, pytest.fail)

@@ -11,13 +11,14 @@ import pytest
 from fleetrecover import limits, steps as s
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, OutcomeUnknown, StoppedPartWay, Unreachable
 from fleetrecover.facts import RunManifest
-from fleetrecover.model import Command, Host, Result
+from fleetrecover.model import Command
 from fleetrecover.records.journal import Journal
 from fleetrecover.shell.base import BUSY, LOST_HOLD, TIMED_OUT, Action, Probe
 from fleetrecover.shell.paths import RunPaths
+from tests.apply.builders import Conversations, Onlooker
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver
-from tests.fakes.transport import FakeTransport, failed, reply
+from tests.fakes.transport import failed, reply
 
 PATHS = RunPaths("/d.fleetrecover", "r1")
 NODES = ("etcd1", "etcd2", "etcd3")
@@ -33,43 +34,6 @@ def finish(number: int) -> s.FinishRun:
 
 def begin_undo(number: int) -> s.BeginUndo:
     return s.BeginUndo(f"etcd{number}", PATHS, "/d")
-
-
-class Conversations(FakeTransport):
-    """Remembers what was sent in one go."""
-
-    def __init__(self, hosts: Any) -> None:
-        super().__init__(hosts)
-        self.held: list[tuple[str, ...]] = []
-
-    def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
-        self.held.append(tuple(command.name for command in commands))
-        return super().batch(host, commands)
-
-
-class Onlooker:
-    """Keeps what it is told, as (what, of whom)."""
-
-    def __init__(self) -> None:
-        self.told: list[tuple[str, Any]] = []
-
-    def stage_begins(self, stage: s.Stage) -> None:
-        self.told.append(("stage", stage.name))
-
-    def step_begins(self, step: s.Step) -> None:
-        self.told.append(("begins", step))
-
-    def step_ends(self, step: s.Step, outcome: Any) -> None:
-        self.told.append(("ends" if outcome.ok else "fails", step))
-
-    def note(self, message: str) -> None:
-        self.told.append(("note", message))
-
-    def moved(self, what: str, done: int, *, ended: bool = False) -> None:
-        self.told.append(("moved", (what, done, ended)))
-
-    def of(self, kind: str) -> list[Any]:
-        return [about for what, about in self.told if what == kind]
 
 
 class Bench:

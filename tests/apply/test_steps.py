@@ -18,9 +18,7 @@ from fleetrecover.errors import CommandFailed, OutcomeUnknown, Refused
 from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.model import Command, Host
 from fleetrecover.shell.base import TIMED_OUT
-from tests.apply import test_quarantine_checks as test_proof
-from tests.apply.test_membership import JOIN, OWN, PATHS, URL, Bench
-from tests.apply.test_stages import Onlooker
+from tests.apply.builders import JOIN, OWN, PATHS, URL, Bench, Onlooker, quarantine_answers
 from tests.fakes.cluster import Cluster, Engine, Listed
 from tests.fakes.logs import log
 from tests.fakes.transport import failed
@@ -50,7 +48,7 @@ def test_a_reset_stops_the_isolated_etcd_before_marking_the_copy_as_reset(bench:
     """What runs on the copy is stopped before the copy is called good; the container goes last."""
     spec = derive_isolated_container(SPEC, name="q", data_host_path="/copy", labels={})
     more = dict.fromkeys(("work-to-booted", "run q", "stop", "write-proof", "booted-to-reset"), b"")
-    for name, given in (test_proof.answers() | more).items():
+    for name, given in (quarantine_answers() | more).items():
         bench.transport.script("etcd1", name, given)
     step = s.ResetInIsolation(*BASE, spec, "q", 1, 40)
     assert bench.driver.call_step_handler(step) == "revision 41, hash 7, etcd 3.4.23"

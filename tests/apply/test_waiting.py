@@ -1,9 +1,7 @@
 """How an etcd is asked and waited for: what is asked in one conversation, what is told meanwhile, and when it is given up."""
 
-from collections.abc import Iterator
 from contextlib import nullcontext
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -17,25 +15,27 @@ from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unr
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.remote import WaitTimeout
 from fleetrecover.shell import election
-from tests.apply import test_quarantine_checks as test_proof
-from tests.apply.test_membership import ADD, JOIN, OWN, PATHS, PROMOTE, REMOVE, START, URL, Bench
-from tests.apply.test_stages import Onlooker
+from tests.apply.builders import (
+    ADD,
+    JOIN,
+    OWN,
+    PATHS,
+    PROMOTE,
+    REMOVE,
+    START,
+    URL,
+    Bench,
+    Onlooker,
+    hashed,
+    quarantine_answers,
+)
 from tests.fakes import surveys
-from tests.fakes.cluster import UNHEALTHY, Cluster, Engine, Listed
+from tests.fakes.cluster import UNHEALTHY, Listed
 from tests.fakes.transport import failed
-from tests.shell.test_election import MEMBER
+from tests.shell.builders import MEMBER
 
 BASE = ("etcd1", PATHS, "/d")
 SPEC = require_container_spec(OWN[1].spec)
-
-
-@pytest.fixture
-def bench(tmp_path: Path) -> Iterator[Bench]:
-    members = [Listed(1, "n1", URL[1]), Listed(7, "", URL[2], learner=True)]
-    made = Bench(tmp_path, Cluster(members, {"etcd1": Engine(), "etcd2": Engine()}, {"etcd1": 1}))
-    made.driver.events = Onlooker()
-    yield made
-    made.journal.close()
 
 
 def notes(bench: Bench) -> list[str]:
@@ -98,7 +98,7 @@ ISOLATED = s.ResetInIsolation(*BASE, SPEC, "q", 1, 40)
 
 
 def test_an_isolated_etcd_that_exits_ends_the_wait_immediately(bench: Bench) -> None:
-    answers = test_proof.answers() | {"endpoint-health": failed(1, "is unhealthy")}
+    answers = quarantine_answers() | {"endpoint-health": failed(1, "is unhealthy")}
     for name, given in answers.items():
         bench.transport.script("etcd1", name, given)
     states = [b"[]", *[b'[{"State": {"Status": "%s"}}]' % state for state in (b"created", b"running", b"exited")]]
@@ -113,8 +113,8 @@ def test_an_isolated_etcd_that_exits_ends_the_wait_immediately(bench: Bench) -> 
 
 def test_the_hash_is_taken_at_the_recorded_revision(bench: Bench) -> None:
     """A lease may end between two answers: the hash of the latest revision is another one's then."""
-    later = test_proof.hashed().replace(b'"revision": 41', b'"revision": 42').replace(b'"hash": 7', b'"hash": 8')
-    for name, given in (test_proof.answers() | {"hashkv": [later, test_proof.hashed()]}).items():
+    later = hashed().replace(b'"revision": 41', b'"revision": 42').replace(b'"hash": 7', b'"hash": 8')
+    for name, given in (quarantine_answers() | {"hashkv": [later, hashed()]}).items():
         bench.transport.script("etcd1", name, given)
     proof = await_revision_and_hash(bench.driver, ISOLATED)
     assert (proof.revision, proof.hash) == (41, 7)

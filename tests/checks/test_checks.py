@@ -7,14 +7,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.checks.base import Observed, SnapshotSeen
+from fleetrecover.checks.base import SnapshotSeen
 from fleetrecover.checks.table import ALL, CheckReport, run_all_checks
 from fleetrecover.checks.trial import SnapshotTrial
-from fleetrecover.checks.without import assess_host_takedown
-from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.endings.conclusion import diagnose_and_verify
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, PeerPort, Problem, Supervisor, SupervisorKind, Survey
@@ -22,25 +19,9 @@ from fleetrecover.report.checks import check_document
 from fleetrecover.report.metrics import Metrics
 from fleetrecover.util.timestamps import parse_iso_timestamp
 from tests import schemas
+from tests.checks.builders import NAMES, asked, observed, young
 from tests.checks.exposition import read
-from tests.diagnosis.builders import EQUAL_HASHES, container_with_flags, healthy_survey, with_container, with_node_facts
-
-NAMES = ("n1", "n2", "n3")
-
-
-def young(seen: Survey, **more: Any) -> SnapshotSeen:
-    taken = (parse_iso_timestamp(seen.taken_at) or 0.0) - 3600
-    values: dict[str, Any] = {"name": "s.db", "taken": taken, "whole": True}
-    return SnapshotSeen("n1", **(values | more))
-
-
-def observed(seen: Survey, **more: Any) -> Observed:
-    image = seen.node("n1").containers[0].image
-    values: dict[str, Any] = {
-        "images": {name: {image: "sha256:1"} for name in NAMES},
-        "snapshots": (young(seen),),
-    }
-    return Observed(seen, diagnose_and_verify(seen, RecoverOptions(), EQUAL_HASHES), **(values | more))
+from tests.diagnosis.builders import container_with_flags, healthy_survey, with_container, with_node_facts
 
 
 def report(seen: Survey, **more: Any) -> CheckReport:
@@ -249,10 +230,6 @@ def test_each_code_belongs_to_one_check() -> None:
 
 
 # --- --without ---
-
-
-def asked(seen: Survey, host: str) -> Any:
-    return assess_host_takedown(seen, diagnose_and_verify(seen, RecoverOptions(), EQUAL_HASHES), host)
 
 
 def test_one_of_three_may_be_taken_down_and_none_may_fail_meanwhile() -> None:

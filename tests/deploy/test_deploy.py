@@ -70,7 +70,7 @@ def test_the_role_gathers_one_table_of_all_zones(tmp_path: Path) -> None:
 
 def called(words: list[str]) -> None:
     """Read a command line with the program's own parser; see tests/golden/test_hints.py."""
-    from tests.golden.test_hints import parsed
+    from tests.golden.builders import parsed
 
     parsed([word for word in root.hoist_global_options(words) if word != "--json"])
 

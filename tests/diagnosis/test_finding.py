@@ -17,7 +17,7 @@ from fleetrecover.diagnosis.finding import (
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.suggestions import Rerun, add_dead_to_commands, recover_command_with_survivor, render_advice
 from fleetrecover.next_steps import as_advice
-from tests.test_layers import modules_of
+from tests.sources import modules_of
 
 
 def test_findings_are_sorted_by_severity_without_duplicates() -> None:

@@ -15,8 +15,8 @@ import random
 import sys
 from typing import Any
 
+from tests.docker.builders import CASES, commands
 from tests.docker.dockerd import PrivateDockerd, image_archive
-from tests.docker.test_cases import CASES, commands
 
 HERE = CASES
 UPSTREAM_IMAGE = {

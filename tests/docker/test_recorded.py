@@ -1,7 +1,7 @@
 """Generated containers: the commands made of what a real dockerd once said of them are those of which it made equal ones."""
 
 from tests.docker.recorded import kept, lines
-from tests.golden.test_golden import same
+from tests.golden.builders import same
 
 
 def test_commands_match_those_recorded_against_a_real_dockerd() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.lab import Lab
+from fleetrecover.lab import Lab, conda
 from fleetrecover.lab.gobuild import NoGo
 from fleetrecover.lab.image import build_etcd_image
 from fleetrecover.lab.layout import base_directory
@@ -131,3 +131,11 @@ def at_work(fleet: Fleet, tmp_path: Path) -> Iterator[Callable[..., tuple[Lab, T
             return lab, replace(tool, inventory=inventory(lab, tmp_path, {}, relays)), work
 
         yield make
+
+
+@pytest.fixture(scope="module")
+def programs(tmp_path_factory):
+    """The directory with helm and kubectl."""
+    prefix = tmp_path_factory.mktemp("clients") / "prefix"
+    conda.install_conda_packages(["kubernetes-helm=3", "kubernetes-client=1.34"], prefix)
+    return prefix / "bin"

@@ -6,6 +6,7 @@ import pytest
 
 from fleetrecover.lab import Lab
 from fleetrecover.shell.schedule import BUMP_STEP
+from tests.e2e.builders import assert_watchers_list_again
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole
@@ -33,12 +34,6 @@ def lag_and_lose(lab: Lab) -> tuple[dict[str, str], int]:
     for name in ("etcd2", "etcd3"):
         lab.shell(name, f"docker kill etcd; rm -rf {MEMBER}")
     return kept, own
-
-
-def assert_watchers_list_again(lab: Lab, seen: int) -> None:
-    for host in lab.hosts:
-        watch = lab.etcdctl(host.name, "watch", "--prefix", "/", f"--rev={seen + 1}")
-        assert "watch is canceled by the server" in watch.stderr  # without a bump it would wait in silence
 
 
 @pytest.mark.slow

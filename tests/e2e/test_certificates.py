@@ -8,24 +8,14 @@ import pytest
 from fleetrecover.lab import control_plane, kubespray, rke
 from fleetrecover.lab.pki import Authority
 from tests.e2e.advice import with_rke_login
+from tests.e2e.certificates import NAME, SSL, state_of
 from tests.e2e.outages import assert_whole
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-SSL, NAME = rke.SSL, "full-cluster-state"
 
 
 def words(ran):
     return " ".join((ran.out + ran.err).split())
-
-
-def state_of(lab):
-    """Return RKE's state with the certificates that the hosts have."""
-    ssl = lab.host("etcd1").path(SSL)
-    bundle = {"kube-ca": {"certificatePEM": (ssl / "kube-ca.pem").read_text()}}
-    for name in (host.certificate for host in lab.state.hosts):
-        pem, key = ((ssl / f"{name}{end}.pem").read_text() for end in ("", "-key"))
-        bundle[name] = {"certificatePEM": pem, "keyPEM": key}
-    return {"desiredState": {"certificatesBundle": bundle}, "currentState": {"certificatesBundle": bundle}}
 
 
 def store(lab, kind, state):

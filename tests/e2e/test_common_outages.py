@@ -3,7 +3,6 @@
 import base64
 import re
 import shlex
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -12,7 +11,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
 from fleetrecover.lab import control_plane, kubeadm, pki, pods, rke, systemd, workload
-from fleetrecover.lab.client import Client, EtcdFailed
+from fleetrecover.lab.client import Client
 from fleetrecover.lab.packages import fetch_kubernetes_programs
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
@@ -22,28 +21,22 @@ from tests.e2e.newcomer import (
     Newcomer,
     newcomer_fixture,  # noqa: F401 - pytest finds the fixture by its name
 )
+from tests.e2e.past import (
+    KUBEADM,
+    assert_served,
+    certify,
+    change_address,
+    follow_until_etcd_is_back,
+    gateway_answers,
+    move_all_hosts,
+    moved,
+    trust,
+    with_a_past,
+)
 from tests.e2e.tool import ROOT, Tool
 from tests.terminal import commands_in, on_terminal
 
 pytestmark = pytest.mark.lab
-
-KUBEADM = {"runtime": "static-pod", "kubernetes_version": "1.34.3"}
-
-
-def with_a_past(lab):
-    client = lab.client()
-    client.fill("/k/gone/", 20)
-    client.delete("/k/gone/")
-    keys = client.fill("/k/old/", 100)
-    client.compact()
-    return keys | client.fill("/k/new/", 100)
-
-
-def assert_served(lab, keys, client=None):
-    client = client or lab.client()
-    for host in lab.hosts:
-        assert client.verify(keys, host.name).is_intact
-        client.put("/after", host.name, host.name)
 
 
 def assert_cause(screen, *parts):
@@ -129,16 +122,6 @@ def test_a_plan_that_starts_a_disabled_unit_says_so_and_its_line_enables_it(newc
     assert_served(lab, keys)
 
 
-def follow_until_etcd_is_back(operator, screen):
-    """If the kubelet starts etcd before `recover` does, that only reports the API server, which is still reconnecting."""
-    for line in screen.commands:
-        last = operator.type(line)
-        if "if etcd has only just started, wait" in last.text:  # on a busy machine it outlasts the wait for an election
-            operator.lab.wait_healthy()
-            last = operator.type(line)
-        assert last.code == 0 or "is degraded (the API server on" in last.text
-
-
 @pytest.mark.slow
 def test_a_containerd_that_does_not_start_is_named_as_the_cause(newcomer):
     lab, operator = newcomer(1, "3.5.16", runtime="static-pod")
@@ -176,23 +159,6 @@ def test_a_full_disk_is_no_longer_quoted_once_it_has_room(newcomer):
     assert_served(lab, keys)
 
 
-def trust(lab, authority):
-    """Give the test's own client a certificate of that CA."""
-    pair, tls = authority.issue("client", [], []), lab.directory / "pki"
-    (tls / "kube-ca.pem").write_bytes(authority.certificate)
-    (tls / "client.pem").write_bytes(pair.certificate)
-    (tls / "client-key.pem").write_bytes(pair.key)
-
-
-def certify(lab, spec, authority):
-    pair = authority.issue(spec.certificate, [spec.address, "127.0.0.1"], [spec.hostname, "localhost"])
-    files = {"kube-ca": authority.certificate, spec.certificate: pair.certificate, f"{spec.certificate}-key": pair.key}
-    for name, content in files.items():
-        lab.write(spec.name, f"{rke.SSL}/{name}.pem", content, "600")
-    if spec.runtime == "static-pod":
-        lab.shell(spec.name, pods.build_certificate_script(spec))
-
-
 @pytest.mark.slow
 def test_members_that_trust_different_cas_are_diagnosed(newcomer):
     lab, operator = newcomer(3, "3.5.16")
@@ -227,17 +193,6 @@ def test_members_that_run_with_the_old_ca_are_restarted(newcomer, runtime, resta
     assert_served(lab, keys)
 
 
-def change_address(lab, name, old, new):
-    lab.shell(name, f"ip addr del {old}/24 dev eth0; ip addr add {new}/24 dev eth0")
-    known = lab.directory / "known_hosts"
-    known.write_text(known.read_text().replace(f"{old} ", f"{new} "))
-
-
-def moved(spec):
-    network, _, host = spec.address.rpartition(".")
-    return replace(spec, address=f"{network}.{int(host) + 100}")
-
-
 @pytest.mark.slow
 def test_a_changed_address_of_a_kubeadm_host_is_named_as_the_cause(newcomer):
     lab, operator = newcomer(1, "3.5.16", runtime="static-pod")
@@ -255,16 +210,6 @@ def test_a_changed_address_of_a_kubeadm_host_is_named_as_the_cause(newcomer):
     assert operator.type(edit).code == 0
     assert operator.type(recover).code == 0
     assert_served(lab, keys, Client({"etcd1": new.address}, lab.tls))
-
-
-def move_all_hosts(lab, tool):
-    """Give every host a new address, in the inventory too, and return a client for those."""
-    addresses = {spec.name: moved(spec).address for spec in lab.state.hosts}
-    for spec in lab.state.hosts:
-        change_address(lab, spec.name, spec.address, addresses[spec.name])
-        tool.inventory.write_text(tool.inventory.read_text().replace(f'"{spec.address}"', f'"{addresses[spec.name]}"'))
-    lab.kill_etcd(*addresses)
-    return Client(addresses, lab.tls)
 
 
 @pytest.mark.slow
@@ -342,14 +287,6 @@ def ending_at(end, pem, key):
     )
     signed = builder.sign(serialization.load_pem_private_key(key, None), hashes.SHA256())
     return signed.public_bytes(serialization.Encoding.PEM)
-
-
-def gateway_answers(lab):
-    """The lab's client uses etcd's HTTP gateway, whose gRPC client backs off for up to 2 minutes once it is rejected."""
-    try:
-        return lab.client().revision() > 0
-    except EtcdFailed:
-        return False
 
 
 def issue_by_kubeadm(lab, seconds):

@@ -10,10 +10,10 @@ from fleetrecover.lab.kinds import host_kind_of
 from fleetrecover.lab.packages import KUBERNETES_VERSIONS, fetch_kubernetes_programs
 from fleetrecover.lab.pods import MANIFEST, StaticPod, kubeadm_etcd_image_name, upgrade_to_containerd_2
 from fleetrecover.lab.system import wait_until
+from tests.e2e.builders import manifests
 from tests.e2e.conftest import ELECTION
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import restored, saved
-from tests.e2e.test_static_pod import manifests
 from tests.e2e.tool import Tool
 from tests.terminal import commands_in
 

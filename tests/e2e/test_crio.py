@@ -11,9 +11,14 @@ import pytest
 
 from fleetrecover.lab import Lab, crio
 from fleetrecover.lab.pods import kubeadm_etcd_image_name
-from tests.e2e import test_static_pod as pods
 from tests.e2e.conftest import ELECTION
 from tests.e2e.outages import assert_whole
+from tests.e2e.pods import (
+    afresh,
+    check_runtime_contract,
+    recover_two_lost_disks_and_undo,
+    repair_host_without_manifest,
+)
 from tests.e2e.tool import Tool
 
 pytestmark = [
@@ -33,20 +38,20 @@ def crio_lab() -> Iterator[Lab]:
 
 @pytest.fixture
 def three(crio_lab: Lab, tmp_path: Path) -> tuple[Lab, Tool]:
-    return pods.afresh(crio_lab, tmp_path)
+    return afresh(crio_lab, tmp_path)
 
 
 def test_crio_meets_the_runtime_contract(three: tuple[Lab, Tool]) -> None:
-    pods.test_static_pods_meet_the_runtime_contract(three)
+    check_runtime_contract(three)
 
 
 @pytest.mark.parametrize("method", ["reseed", "reset"])
 def test_two_lost_disks_of_three_are_recovered(three: tuple[Lab, Tool], method: str) -> None:
-    pods.test_two_lost_disks_of_three_are_recovered_and_undone(three, method, "3.5.30")
+    recover_two_lost_disks_and_undo(three, method, "3.5.30")
 
 
 def test_a_host_without_a_manifest_gets_one_of_its_own(three: tuple[Lab, Tool]) -> None:
-    pods.test_a_host_without_a_manifest_gets_one_of_its_own(three)
+    repair_host_without_manifest(three)
 
 
 def test_a_cluster_mixing_crio_and_containerd_is_recovered(tmp_path: Path) -> None:

@@ -1,7 +1,5 @@
 """Data directories as they are in the field, each recovered on real hosts: nothing is lost, and the original stays."""
 
-import json
-import shlex
 import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -9,9 +7,10 @@ from contextlib import contextmanager
 import pytest
 
 from fleetrecover.lab import Lab
+from tests.e2e.builders import as_user, everything_is_there
 from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import EXT4, image_on, lose_two
-from tests.e2e.tool import Tool, tree_hash
+from tests.e2e.tool import tree_hash
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -74,13 +73,6 @@ def leave_free(lab: Lab, name: str, megabytes: int) -> None:
     [fill] = lab.host(name).disk.glob(".lab-fill")
     with fill.open("r+b") as file:
         file.truncate(fill.stat().st_size - megabytes * 2**20)
-
-
-def everything_is_there(lab: Lab, tool: Tool, written: dict[str, str]) -> None:
-    for host in lab.hosts:
-        assert lab.client().verify(written, host.name).is_intact
-    checked = tool.run("verify")
-    assert checked.code == 0, checked.out
 
 
 def test_recovery_handles_a_mount_point_a_symlink_and_a_non_root_etcd(fleet: Fleet) -> None:
@@ -182,17 +174,3 @@ def test_a_survivor_whose_wal_is_a_symlink_or_mount_point_is_refused(fleet: Flee
     lab.shell("etcd1", f"umount {MEMBER}/wal")
     assert ran.code == 20, ran.err
     assert "member/wal is a mount point" in ran.err
-
-
-def as_user(lab: Lab, name: str) -> None:
-    """The host's etcd as user 1717, otherwise the same."""
-    [inspect] = json.loads(lab.shell(name, "docker inspect etcd"))
-    config, hosting = inspect["Config"], inspect["HostConfig"]
-    words = ["docker", "run", "-d", "--name=etcd", "--network=host", "--restart=always", "--user=1717:1717"]
-    words += [f"--volume={bind}" for bind in hosting["Binds"]] + [f"--env={entry}" for entry in config["Env"]]
-    words += [config["Image"], *config["Cmd"]]
-    lab.shell(
-        name,
-        "set -e; docker rm -f etcd >/dev/null; chown -R 1717:1717 /var/lib/etcd/ /etc/kubernetes/ssl\n"
-        + shlex.join(words),
-    )

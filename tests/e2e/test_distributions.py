@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.lab import Lab, kubespray, systemd
+from fleetrecover.lab import Lab, systemd
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.rancher import TOKEN
 from fleetrecover.lab.system import wait_until
+from tests.e2e.builders import as_installed, data, init, release, with_binaries
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole, lose_two_at_rest, power_cut
-from tests.e2e.test_init import init
 from tests.e2e.tool import Tool, query_leader, tree_hash
 from tests.harness.faulty import Point
 
@@ -24,11 +24,6 @@ pytestmark = [
     pytest.mark.timeout(1800),
     pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine"),
 ]
-
-
-def data(own: str) -> str:
-    """Where its etcd's data lie on the lab."""
-    return f"/var/lib/etcd/{own}/server/db/etcd/member"
 
 
 def definitions(lab: Lab, own: str) -> dict[str, str]:
@@ -50,24 +45,6 @@ def lose_two(lab: Lab, own: str, *, start: bool) -> tuple[dict[str, str], str, l
 
 
 SERVER, CONFIG = "/var/lib/etcd/k3s/server", "/etc/rancher/k3s/config.yaml"
-
-
-def as_installed(fleet: Fleet, nodes: int = 3, etcd: str = "3.5.30") -> tuple[Lab, Tool, dict[str, str]]:
-    """Return ready servers that have no etcd programs, as k3s's installer leaves them, and what was written to them."""
-    lab, tool = fleet(nodes, etcd, runtime="k3s")
-    for host in lab.hosts:
-        lab.shell(host.name, "rm /usr/local/bin/etcd*; systemctl start k3s")
-    return lab, tool, lab.client().fill("/before/", 300)
-
-
-def with_binaries(tool: Tool, directory: Path) -> Tool:
-    inventory = tool.state.with_name("binaries.toml")
-    inventory.write_text(tool.inventory.read_text().replace("[etcd]", f'[etcd]\nbinaries = "{directory}"'))
-    return replace(tool, inventory=inventory)
-
-
-def release(version: str) -> Path:
-    return kubespray.fetch_etcd_binaries(version)[0].parent
 
 
 def await_hang(lab: Lab, name: str) -> None:

@@ -6,16 +6,16 @@ import os
 import pty
 import signal
 import subprocess
-import sys
 import time
 from pathlib import Path
 
 import pytest
 
 from fleetrecover.lab import Lab, drill
+from tests.e2e.builders import fab
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import lose_disks
-from tests.e2e.tool import ROOT, Tool, state_of
+from tests.e2e.tool import Tool, state_of
 from tests.wheels import installed_by_uv, wheelhouse
 
 pytestmark = pytest.mark.lab
@@ -104,14 +104,6 @@ def test_an_interactive_drill_scores_the_typed_commands(tmp_path: Path) -> None:
     assert [each["exit_code"] for each in score["typed"]] == [20, 0], shown
     assert len(score["wrong_steps"]) == 1
     assert name not in Lab.names()
-
-
-def fab(tool: Tool, *words: str) -> subprocess.CompletedProcess[str]:
-    """Run a Fabric task."""
-    argv = [str(Path(sys.executable).parent / "fab"), "--write-pyc", *words]
-    return subprocess.run(
-        argv, env=tool.environment, capture_output=True, text=True, cwd=ROOT, timeout=300, check=False
-    )
 
 
 @pytest.mark.parametrize("nodes", [2, pytest.param(3, marks=pytest.mark.slow)])

@@ -16,11 +16,11 @@ from fleetrecover.lab.system import wait_until
 from fleetrecover.remote import open_transport
 from fleetrecover.shell.pod_scripts import MANIFESTS
 from fleetrecover.steps import ROLLING
+from tests.e2e.builders import await_event
 from tests.e2e.conditions import etcd_exits
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import saved
-from tests.e2e.test_networks import until
 from tests.e2e.tool import Ran, Tool
 from tests.e2e.witness import Witness
 from tests.fakes.local import Quiet
@@ -145,7 +145,7 @@ def test_the_survivor_is_not_started_if_a_dead_host_has_come_back(fleet: Fleet) 
     lab.flush()
     lab.power_off("etcd2", "etcd3")
     running = tool.start("recover", "--dead", "etcd2,etcd3", "--yes", lab.name)
-    until(tool, "intent", step="KeepData")
+    await_event(tool, "intent", step="KeepData")
     running.send_signal(signal.SIGSTOP)
     lab.power_on("etcd2")
     running.send_signal(signal.SIGCONT)
@@ -199,7 +199,7 @@ def test_a_voter_that_dies_while_the_next_member_is_added_is_named_and_left_out(
         lose_disks(lab, witness, "etcd2", "etcd3")
         scene = witness.before(("recover",))
         running = tool.start("recover", "--method", "reset", "--yes", lab.name)
-        until(tool, "intent", step="AddMember", node="etcd3")
+        await_event(tool, "intent", step="AddMember", node="etcd3")
         running.send_signal(signal.SIGSTOP)
         lab.power_off("etcd2")
         running.send_signal(signal.SIGCONT)

@@ -7,9 +7,8 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.lab import Lab
+from tests.e2e.builders import lead, until
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_undo import until
-from tests.e2e.test_versions import lead
 from tests.e2e.tool import Tool, original_containers
 
 pytestmark = pytest.mark.lab

@@ -1,22 +1,17 @@
 """What a cluster stands on, as it is in the field: each thing that is wrong is found on the real host, and named."""
 
-import datetime
 from typing import Any
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.x509.oid import NameOID
 
 from fleetrecover.lab import Lab
+from tests.e2e.certificates import SSL, expired_certificate
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import Tool, restart_policy
 
 pytestmark = pytest.mark.lab
 
 HOSTS = ("etcd1", "etcd2", "etcd3")
-SSL = "/etc/kubernetes/ssl"
 
 
 def findings(tool: Tool, *codes: int) -> dict[tuple[str | None, str], dict[str, Any]]:
@@ -24,17 +19,6 @@ def findings(tool: Tool, *codes: int) -> dict[tuple[str | None, str], dict[str, 
     ran = tool.run("diagnose", "--json")
     assert ran.code in codes, ran.err
     return {(f["node"], f["code"]): f for f in ran.document["findings"]}
-
-
-def expired_certificate() -> bytes:
-    """A certificate of nobody's, for a name that is not etcd's, which ended long ago."""
-    key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "somebody else")])
-    begun = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
-    builder = x509.CertificateBuilder().subject_name(name).issuer_name(name).public_key(key.public_key())
-    builder = builder.serial_number(1).not_valid_before(begun).not_valid_after(begun + datetime.timedelta(days=1))
-    builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName("elsewhere")]), critical=False)
-    return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 
 @pytest.mark.slow

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.lab import systemd
+from tests.e2e.builders import FAILLOCK
 from tests.e2e.conditions import give_lead, watching
 from tests.e2e.newcomer import Screen, newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.rolling_snapshots import save_rolling_snapshots
@@ -25,13 +26,6 @@ pytestmark = pytest.mark.lab
 
 HOST_KEYS, LOGIN, SUDO = r"\(yes/no\)\? ", r"SSH password for \S+: ", r"\[sudo\] password for \S+: "
 CONFIRM, DEAD = r'Type "\S+" to continue: ', "Type their names to declare them dead: "
-
-
-FAILLOCK = b"""auth requisite pam_faillock.so preauth deny=3
-auth sufficient pam_unix.so nodelay
-auth [default=die] pam_faillock.so authfail deny=3
-"""
-"""A success does not clear the failures, so that they can be counted at the end."""
 
 
 def failures(lab):

@@ -7,9 +7,8 @@ import pytest
 
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.client import EtcdFailed, encode_base64
-from tests import schemas
+from tests.e2e.builders import as_installed, document, release, typed, with_binaries
 from tests.e2e.snapshots import content, destroy, restored, saved
-from tests.e2e.test_distributions import as_installed, release, with_binaries
 from tests.etcd.workload import EVERYTHING, Workload, state_in, text
 from tests.terminal import commands_in
 
@@ -20,18 +19,6 @@ SLOW = pytest.mark.slow
 def post(lab, path, body):
     with closing(lab.client(60).connect("etcd1")) as connection:
         return connection.request("POST", f"/v3{path}", body)
-
-
-def document(tool, command, *words, code=0):
-    ran = tool.run(command, *words, "--json")
-    assert ran.code == code, f"{ran.err}\n{ran.out}"
-    schemas.check(command, ran.document)
-    return ran.document
-
-
-def typed(tool, lab, command, code=0):
-    """Type a command that was printed."""
-    return document(tool, *shlex.split(command)[1:], "--yes", lab.name, code=code)
 
 
 def with_a_past(lab, tool):

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e.builders import logged_in_as
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a lab that is removed afterwards
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import restored, saved
-from tests.e2e.test_logins import logged_in_as
 from tests.e2e.tool import Tool, original_containers
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1800)]

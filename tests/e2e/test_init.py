@@ -1,48 +1,23 @@
 """`init --from HOST` on a real node, and what it writes is an inventory that works."""
 
-import os
 import re
 import shlex
-import subprocess
-import sys
 import tomllib
 from pathlib import Path
 
 import pytest
 
-from fleetrecover.lab import Lab, pki, systemd
+from fleetrecover.lab import pki
 from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import finding
+from tests.e2e.builders import await_wal, init, needs_systemd, run_etcd
 from tests.e2e.conftest import Fleet
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
-from tests.e2e.test_common_outages import certify
-from tests.e2e.test_printed_commands import run_etcd
+from tests.e2e.past import certify
 from tests.terminal import commands_in
 
 pytestmark = pytest.mark.lab
-
-
-def init(lab: Lab, home: Path, *words: str, known_hosts: Path | None = None) -> subprocess.CompletedProcess[str]:
-    """Run it with a home directory whose ~/.ssh/config knows the lab's key and host keys."""
-    (home / ".ssh").mkdir(parents=True, exist_ok=True)
-    known = known_hosts or lab.directory / "known_hosts"
-    (home / ".ssh/config").write_text(
-        f"Host *\n  User root\n  IdentityFile {lab.directory}/id_ed25519\n  UserKnownHostsFile {known}\n"
-    )
-    return subprocess.run(
-        [sys.executable, "-m", "fleetrecover", *words],
-        env=os.environ
-        | {
-            "HOME": str(home),
-            "FLEETRECOVER_STATE": str(home / "state"),
-            "FLEETRECOVER_SSH_CONFIG": str(home / ".ssh/config"),
-        },
-        capture_output=True,
-        text=True,
-        timeout=120,
-        check=False,
-    )
 
 
 @pytest.mark.slow
@@ -77,9 +52,6 @@ def test_a_host_key_that_is_not_known_is_never_connected_to(fleet: Fleet, tmp_pa
     assert "host key" in refused.stderr.lower() or "known_hosts" in refused.stderr
 
 
-needs_systemd = pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
-
-
 def written(operator):
     """Return the inventory that `init` has written, and remove it for the next `init`."""
     path = operator.home / "hosts.toml"
@@ -90,13 +62,6 @@ def written(operator):
 
 def draft(operator):
     return operator.type(f"fleetrecover init --from root@{operator.lab.hosts[0].address}")
-
-
-def await_wal(lab, data):
-    lab.shell(
-        "etcd1",
-        f"for i in $(seq 300); do [ -f {data}/member/snap/db ] && ls {data}/member/wal/*.wal && exit; sleep 0.2; done",
-    )
 
 
 @pytest.mark.slow

@@ -1,23 +1,19 @@
 """Snapshots of etcd as a static pod: restored, resumed, undone and scheduled, and judged by a real control plane."""
 
-import base64
 import json
 
 import pytest
-import yaml
 
-from fleetrecover.lab import Lab, control_plane, workload
+from fleetrecover.lab import control_plane, workload
 from fleetrecover.lab.api_client import Watcher
 from fleetrecover.lab.system import wait_until
+from tests.e2e.builders import MANIFESTS, manifests, use_keys
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import DIRECTORY, content, restored, saved
-from tests.e2e.test_static_pod import manifests
 from tests.harness.faulty import Point
 
 pytestmark = pytest.mark.lab
-
-MANIFESTS = "/etc/kubernetes/manifests"
 
 
 @pytest.mark.slow
@@ -67,14 +63,6 @@ def test_three_members_are_restored_after_an_interruption_and_undone(fleet: Flee
     workload.deploy_workload(lab, "again")  # An API server that had not been restarted would never see it.
     assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "later", "again"}
     assert manifests(lab) == before
-
-
-def use_keys(lab: Lab, *names: str) -> None:
-    """Write an encryption configuration with these keys. The first one encrypts."""
-    keys = [{"name": name, "secret": base64.b64encode(name.encode().ljust(32)).decode()} for name in names]
-    resources = [{"resources": ["secrets"], "providers": [{"aescbc": {"keys": keys}}, {"identity": {}}]}]
-    config = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": resources}
-    lab.write("etcd1", "/etc/kubernetes/pki/encryption.yaml", yaml.safe_dump(config).encode(), "600")
 
 
 @pytest.mark.slow

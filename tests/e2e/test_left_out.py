@@ -8,12 +8,12 @@ import pytest
 from fleetrecover.lab import pki, rke, systemd
 from fleetrecover.runtime import manual
 from tests.e2e.advice import quoted, run_first, type_lines, types, with_sudo_password
+from tests.e2e.builders import broken
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a lab that is removed afterwards
 from tests.e2e.outages import assert_whole
+from tests.e2e.past import certify, trust
 from tests.e2e.scenes import image_on
 from tests.e2e.snapshots import saved
-from tests.e2e.test_common_outages import certify, trust
-from tests.e2e.test_unknown import broken
 from tests.e2e.tool import Tool, list_containers, original_containers, state_of, tree_hash
 from tests.snapshots.files import rke_state
 from tests.terminal import next_of

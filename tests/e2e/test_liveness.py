@@ -9,8 +9,8 @@ from dataclasses import replace
 
 import pytest
 
+from tests.e2e.builders import await_event
 from tests.e2e.newcomer import Newcomer, newcomer_fixture  # noqa: F401 - a fixture
-from tests.e2e.test_networks import until
 from tests.e2e.tool import ROOT, state_of
 from tests.terminal import commands_in, on_terminal
 
@@ -182,7 +182,7 @@ def test_the_nodes_are_asked_again_before_the_first_start(cluster):
     lab, tool, _ = cluster
     reopen = silent_until_reopened(lab)
     running = tool.start("recover", *DEAD, "--yes", lab.name)
-    until(tool, "intent", step="KeepData")
+    await_event(tool, "intent", step="KeepData")
     running.send_signal(signal.SIGSTOP)
     reopen()
     running.send_signal(signal.SIGCONT)

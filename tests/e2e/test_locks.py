@@ -5,9 +5,9 @@ import shlex
 import pytest
 
 from tests.e2e.advice import quoted, run_first
+from tests.e2e.builders import fab
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import saved
-from tests.e2e.test_drill import fab
 from tests.harness.faulty import Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

@@ -3,32 +3,21 @@
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from fleetrecover.lab import Lab
 from fleetrecover.shell.environment import HELPER_LABEL
+from tests.e2e.builders import everything_is_there, fab, logged_in_as
 from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import lose_two
-from tests.e2e.test_data_directories import everything_is_there
-from tests.e2e.test_drill import fab
-from tests.e2e.tool import Ran, Tool, state_of
+from tests.e2e.tool import Ran, state_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 HOSTS = ("etcd1", "etcd2", "etcd3")
 OPENSSH = 'client = "openssh"'
-
-
-def logged_in_as(tool: Tool, tmp_path: Path, *lines: str) -> Tool:
-    """The same inventory with other lines for the login."""
-    text = tool.inventory.read_text()
-    user = next(line for line in text.splitlines() if line.startswith("user"))
-    path = tmp_path / f"hosts-{len(lines)}.toml"
-    path.write_text(text.replace(user, "\n".join(lines)))
-    return replace(tool, inventory=path)
 
 
 def in_the_docker_group(lab: Lab, user: str) -> None:

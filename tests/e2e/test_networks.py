@@ -2,7 +2,6 @@
 
 import json
 import re
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
@@ -11,10 +10,11 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.lab import Lab
+from tests.e2e.builders import await_event
 from tests.e2e.conftest import Fleet
 from tests.e2e.proxy import proxied
 from tests.e2e.scenes import lose_two
-from tests.e2e.tool import Tool, inventory
+from tests.e2e.tool import inventory
 from tests.remote.sshd import Sshd
 
 pytestmark = pytest.mark.lab
@@ -60,18 +60,6 @@ def jump_host(lab: Lab, path: Path) -> Iterator[Sshd]:
         server.stop()
 
 
-def until(tool: Tool, event: str, **fields: str) -> None:
-    """Wait until the journal of the only run has such an event."""
-    for _ in range(6000):
-        for path in tool.state.glob("*/r*.jsonl"):
-            for line in path.read_text().split("\n")[:-1]:  # the last one may be half written
-                found = json.loads(line)
-                if found["event"] == event and fields.items() <= found.items():
-                    return
-        time.sleep(0.02)
-    raise AssertionError(f"there was no {event} {fields}")
-
-
 @pytest.mark.slow
 def test_a_recovery_survives_a_jump_host_outage(fleet: Fleet, tmp_path: Path) -> None:
     """While the reset runs, all connections break and the jump host is away for a moment: the same run goes on.
@@ -90,10 +78,10 @@ def test_a_recovery_survives_a_jump_host_outage(fleet: Fleet, tmp_path: Path) ->
         with (tmp_path / "known_hosts").open("a") as known:
             known.write(jump.known_line(f"[127.0.0.1]:{proxy.port}"))
         running = through.start("recover", "--json", "--method", "reset", "--yes", lab.name)
-        until(through, "intent", step="Quarantine")
+        await_event(through, "intent", step="Quarantine")
         proxy.target = ("127.0.0.1", 1)  # nobody listens there
         proxy.drop()
-        until(through, "unknown")
+        await_event(through, "unknown")
         proxy.target = ("127.0.0.1", jump.port)
         out, err = running.communicate(timeout=300)
         assert running.returncode == 0, err
@@ -154,7 +142,7 @@ def test_a_recovery_survives_hung_connections(fleet: Fleet, tmp_path: Path) -> N
         by_name = {host.name: proxy for host, proxy in zip(lab.hosts, proxies, strict=True)}
         behind = replace(tool, inventory=inventory(lab, tmp_path, {}, by_name))
         running = behind.start("recover", "--json", "--method", "reset", "--yes", lab.name)
-        until(behind, "intent", step="CopyData")
+        await_event(behind, "intent", step="CopyData")
         for proxy in proxies:
             proxy.stall()
         out, err = running.communicate(timeout=600)
@@ -171,7 +159,7 @@ def test_a_joiner_with_a_frozen_sshd_is_left_out_and_added_by_the_next_recover(f
     lab, tool = fleet(3)
     written = lose_two(lab)
     running = tool.start("recover", "--json", "--method", "reset", "--yes", lab.name)
-    until(tool, "intent", step="Join", node="etcd2")
+    await_event(tool, "intent", step="Join", node="etcd2")
     pids = lab.shell("etcd3", "pidof sshd").split()
     lab.shell("etcd3", f"kill -STOP {' '.join(pids)}")
     try:

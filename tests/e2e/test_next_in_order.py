@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from tests.e2e.advice import type_line
-from tests.e2e.test_findings import SSL, expired_certificate
+from tests.e2e.certificates import SSL, expired_certificate
 from tests.e2e.tool import Tool
 from tests.terminal import commands_in, next_of
 

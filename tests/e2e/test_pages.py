@@ -14,12 +14,12 @@ from rich.text import Text
 
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.system import wait_until
+from tests.e2e.builders import init
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_init import init
 from tests.e2e.tool import ROOT, Ran
 from tests.pictures import LANGUAGES, screen
 from tests.pictures.outage import record, record_machines_off
-from tests.site.test_pages import WRITTEN, commands, playbook
+from tests.site.builders import WRITTEN, commands, playbook
 
 pytestmark = pytest.mark.lab
 

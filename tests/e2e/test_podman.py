@@ -8,9 +8,9 @@ import pytest
 from fleetrecover.lab import Lab, podman, rke, systemd
 from fleetrecover.lab.system import find_tool
 from fleetrecover.runtime.containers import Containers
+from tests.e2e.builders import PATHS, node_of
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_two_at_rest, power_cut, write_and_kill
-from tests.e2e.test_runtimes import PATHS, node_of
 from tests.e2e.tool import tree_hash
 from tests.runtime import contract
 

@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.inventory.loader import load_fleet
-from fleetrecover.lab import Lab, breaks, rke, systemd
+from fleetrecover.lab import breaks, rke, systemd
 from fleetrecover.remote import open_transport
 from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import ContainerManualCommands
@@ -19,10 +19,11 @@ from fleetrecover.shell.units import blocking_drop_in_path
 from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
 from tests.e2e.advice import finding, follow, quoted, run_first, type_lines, types, with_sudo_password
+from tests.e2e.builders import run_etcd
+from tests.e2e.certificates import SSL, expired_certificate
 from tests.e2e.conftest import ELECTION, Fleet
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import lose_two
-from tests.e2e.test_findings import SSL, expired_certificate
 from tests.e2e.tool import list_containers
 from tests.harness.shapes import MAKES, manage, unmanage
 from tests.terminal import commands_in
@@ -30,15 +31,6 @@ from tests.terminal import commands_in
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
-
-
-def run_etcd(lab: Lab, name: str, *swaps: tuple[str, str]) -> None:
-    """Run RKE's etcd container on a host, with words of its command replaced."""
-    spec = next(each for each in lab.state.hosts if each.name == name)
-    line = shlex.join(rke.build_etcd_run_argv(spec, lab.state.hosts, lab.version, election=ELECTION))
-    for old, new in swaps:
-        line = line.replace(old, new)
-    lab.shell(name, line)
 
 
 @types(

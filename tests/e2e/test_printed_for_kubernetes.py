@@ -14,9 +14,13 @@ from fleetrecover.remote import open_transport
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
 from tests.e2e.advice import PASSWORD, advice_for, finding, quoted, type_lines, types, with_sudo_password
+from tests.e2e.builders import changed
+from tests.e2e.deleted import (
+    MANAGER,
+    processes,
+    stopped_while_writing,
+)
 from tests.e2e.kube import CLAIM, Kube, pods_of, until
-from tests.e2e.test_printed_for_runtimes import changed
-from tests.e2e.test_undelete import MANAGER, processes, programs, stopped_while_writing  # noqa: F401 - a fixture
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -26,7 +30,7 @@ def control_plane(fleet, runtime):
 
 
 @types("kubectl api-resources", "kubectl get pv")
-def test_an_unknown_kind_and_a_claim_without_its_volume_are_looked_up(fleet, programs):  # noqa: F811
+def test_an_unknown_kind_and_a_claim_without_its_volume_are_looked_up(fleet, programs):
     lab, tool = control_plane(fleet, "docker")
     kube, claim = Kube(lab, programs), "persistentvolumeclaims/shop/data"
     kube.make("namespaces/shop")

@@ -22,8 +22,7 @@ from fleetrecover.shell.environment import HELPER_LABEL
 from fleetrecover.shell.login_shell import probe_root_access
 from fleetrecover.survey.reader import NodeReader
 from tests.e2e.advice import ACCOUNT, PASSWORD, type_line, type_on, types, with_sudo_password
-from tests.e2e.test_first_login import FAILLOCK
-from tests.e2e.test_printed_for_runtimes import changed
+from tests.e2e.builders import FAILLOCK, changed
 from tests.e2e.tool import Tool
 from tests.terminal import commands_in
 

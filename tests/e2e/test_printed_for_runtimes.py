@@ -1,7 +1,6 @@
 """Each runtime spells its own commands. They are typed on one host of each kind, in the state that prints them."""
 
 import re
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -22,8 +21,7 @@ from tests.e2e.advice import (
     types,
     with_sudo_password,
 )
-from tests.e2e.test_printed_commands import run_etcd
-from tests.e2e.test_unknown import broken
+from tests.e2e.builders import broken, changed, run_etcd
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -33,15 +31,6 @@ ASIDE = "/etc/kubernetes/manifests.fleetrecover"
 
 def await_on_host(lab, condition):
     lab.shell("etcd1", f"for n in $(seq 200); do {condition} && exit; sleep 0.5; done; exit 1")
-
-
-@contextmanager
-def changed(lab, change, back):
-    lab.shell("etcd1", change)
-    try:
-        yield
-    finally:
-        lab.shell("etcd1", back)
 
 
 def query_and_stop_after_a_hang(lab, tool):

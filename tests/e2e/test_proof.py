@@ -13,19 +13,13 @@ from fleetrecover.apply import isolation, reseed
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.isolation import build_isolated_health_poll
-from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import CheckFailed
-from fleetrecover.flows.recovery.flow import recover
-from fleetrecover.flows.recovery.observe import RecoverEnvironment
-from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
-from fleetrecover.records.results import RecoveryReport
-from fleetrecover.remote import open_transport
 from fleetrecover.runtime import LOOPBACK
 from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.steps import ProveSeed
+from tests.e2e.builders import reseeded
 from tests.e2e.conftest import Fleet
-from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
@@ -36,16 +30,6 @@ def leave_the_first(lab: Lab) -> None:
         lab.shell(name, "docker kill etcd")
     lab.wipe("etcd2")
     lab.wipe("etcd3")
-
-
-def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, keep: bool = False) -> RecoveryReport:
-    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "runs"))
-    inventory = load_fleet(lab.inventory)
-    with closing(open_transport(inventory)) as transport:
-        return recover(
-            RecoverEnvironment(inventory, transport, Quiet(), lambda *_: None),
-            RecoverOptions(method="reseed", keep_revision=keep),
-        )  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(("version", "keep"), [("3.3.25", False), ("3.7.1", True)])

@@ -7,7 +7,7 @@ import pytest
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 from tests.e2e.advice import run_first, type_lines, types, with_sudo_password
-from tests.e2e.test_printed_commands import run_etcd
+from tests.e2e.builders import run_etcd
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.lab import Lab
+from tests.e2e.builders import STOPPED, assert_whole, written
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import saved
 from tests.e2e.tool import Tool, original_containers, query_leader
@@ -15,13 +16,6 @@ VERSIONS = ("3.3.25", "3.7.1")
 """The oldest and the newest. A replacement also runs on 3.4, the first version with learners."""
 REPLACED = ("3.3.25", "3.4.23", "3.7.1")
 
-STOPPED = "until docker update --restart=always etcd; do sleep 0.2; done; docker stop etcd"
-"""An engine does not take the policy while the container is ending."""
-
-
-def written(lab: Lab, count: int = 300) -> dict[str, str]:
-    return lab.client().fill("/before/", count)
-
 
 def repaired(lab: Lab, tool: Tool, *more: str, starts: bool = False) -> dict[str, Any]:
     """Run `recover`; it must be good, must not have reset anything, and only `starts` where it should."""
@@ -31,18 +25,6 @@ def repaired(lab: Lab, tool: Tool, *more: str, starts: bool = False) -> dict[str
     assert not {"CopyData", "RaiseCommit", "Quarantine", "Adopt"} & steps
     assert ("AwaitQuorum" in steps) is starts
     return done
-
-
-def assert_whole(
-    lab: Lab, tool: Tool, keys: dict[str, str], hosts: tuple[str, ...] = ("etcd1", "etcd2", "etcd3")
-) -> None:
-    client = lab.client()
-    for host in hosts:
-        assert client.verify(keys, host).is_intact
-        asked = "docker inspect -f '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' etcd"
-        assert lab.shell(host, asked).strip() == "running always"
-    client.put("/after", "repair", hosts[0])
-    assert {client.get("/after", host) for host in hosts} == {"repair"}
 
 
 @pytest.mark.slow

@@ -7,10 +7,10 @@ import pytest
 
 from fleetrecover.apply import reseed, seed_source
 from fleetrecover.lab.system import wait_until
+from tests.e2e.builders import reseeded
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import some_cells
 from tests.e2e.outages import assert_whole, lose_most, tells_members
-from tests.e2e.test_proof import reseeded
 from tests.e2e.tool import Tool, original_containers, tree_hash
 from tests.harness.fault_matrix import picture
 

@@ -13,11 +13,10 @@ from fleetrecover.flows.offline import read_saved_survey
 from fleetrecover.lab import pki, rke
 from fleetrecover.runtime import manual
 from tests.e2e.advice import quoted, run_first, type_line, types, with_rke_login
+from tests.e2e.builders import SNAPSHOTS, full_state, in_the_database, run_etcd
 from tests.e2e.conftest import ELECTION
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
-from tests.e2e.test_common_outages import assert_served, certify, move_all_hosts, moved, trust, with_a_past
-from tests.e2e.test_printed_commands import run_etcd
-from tests.e2e.test_sources import SNAPSHOTS, full_state, in_the_database
+from tests.e2e.past import assert_served, certify, move_all_hosts, moved, trust, with_a_past
 from tests.e2e.tool import Tool
 from tests.terminal import commands_in, next_of, on_terminal
 

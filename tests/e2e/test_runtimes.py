@@ -4,16 +4,14 @@ import json
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
 
 import pytest
 
 from fleetrecover.facts import Definition
 from fleetrecover.lab import Lab, systemd
-from fleetrecover.model import Command, Result
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.systemd import Systemd
-from fleetrecover.shell.paths import RunPaths
+from tests.e2e.builders import BINARIES, DATA, PATHS, node_of
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import write_and_kill
 from tests.e2e.tool import Ran, Tool, tree_hash
@@ -21,17 +19,6 @@ from tests.runtime import contract
 from tests.runtime.processes import ROOT, Processes, process
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
-
-DATA, BINARIES = "/var/lib/etcd", "/usr/local/bin"
-PATHS = RunPaths(f"{DATA}.fleetrecover", contract.RUN)
-
-
-def node_of(lab: Lab, name: str, rt: Any) -> contract.Node:
-    def send(command: Command) -> Result:
-        done = lab.exec(name, ["sh", "-s"], command.script.encode())
-        return Result(command, done.returncode, done.stdout, done.stderr)
-
-    return contract.Node(rt, send)
 
 
 def without_engine(lab: Lab) -> None:

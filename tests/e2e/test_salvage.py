@@ -6,6 +6,7 @@ from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.damage import tear_database, tear_wal
 from fleetrecover.lab.system import wait_until
+from tests.e2e.builders import MEMBER
 from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole
 from tests.e2e.tool import tree_hash
@@ -13,8 +14,6 @@ from tests.etcd.damage import last_leaf_short
 from tests.harness.faulty import Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
-
-MEMBER = "/var/lib/etcd/member"
 
 
 def damage_of(tool, *options):

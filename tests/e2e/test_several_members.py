@@ -5,8 +5,8 @@ import json
 import pytest
 
 from fleetrecover.lab import Lab
+from tests.e2e.builders import STOPPED, assert_whole, written
 from tests.e2e.conftest import Fleet
-from tests.e2e.test_repair import STOPPED, assert_whole, written
 from tests.e2e.tool import Ran, Tool, original_containers
 
 pytestmark = pytest.mark.lab

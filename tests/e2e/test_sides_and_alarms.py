@@ -5,11 +5,9 @@ import pytest
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import finding, quoted, run_first
+from tests.e2e.builders import assert_watchers_list_again, data, run_etcd
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole
-from tests.e2e.test_bump import assert_watchers_list_again
-from tests.e2e.test_distributions import data
-from tests.e2e.test_printed_commands import run_etcd
 from tests.e2e.tool import original_containers
 from tests.terminal import commands_in, next_of
 

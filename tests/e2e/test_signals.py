@@ -11,9 +11,9 @@ import pytest
 from fleetrecover.lab import systemd
 from fleetrecover.lab.system import wait_until
 from fleetrecover.shell.units import blocking_drop_in_path
+from tests.e2e.builders import STARTS
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import restored, saved
-from tests.e2e.test_units import STARTS
 from tests.e2e.tool import STARTED, query_leader
 from tests.harness.shapes import MAKES, manage, unmanage
 

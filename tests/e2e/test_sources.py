@@ -1,6 +1,5 @@
 """`recover --from` works from any start: a file, a host with several etcds, or hosts that have only a snapshot."""
 
-import base64
 import io
 import json
 import tarfile
@@ -12,23 +11,14 @@ import pytest
 from fleetrecover.lab import kubeadm, pki, pods, rke
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
-from tests.e2e.advice import ACCOUNT, quoted, rke_nodes, type_line, types
+from tests.e2e.advice import ACCOUNT, quoted, type_line, types
+from tests.e2e.builders import SNAPSHOTS, await_wal, full_state, in_the_database, needs_systemd, snapshot_of
+from tests.e2e.certificates import NAME
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
-from tests.e2e.test_certificates import NAME, state_of
-from tests.e2e.test_common_outages import (
-    KUBEADM,
-    assert_served,
-    follow_until_etcd_is_back,
-    gateway_answers,
-    trust,
-    with_a_past,
-)
-from tests.e2e.test_init import await_wal, needs_systemd
+from tests.e2e.past import KUBEADM, assert_served, follow_until_etcd_is_back, gateway_answers, trust, with_a_past
 from tests.terminal import commands_in
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-
-SNAPSHOTS = "/opt/rke/etcd-snapshots"
 
 
 def first_command(operator, *more):
@@ -171,29 +161,6 @@ def test_kubeadm_issues_the_peer_certificates_of_every_host_by_the_printed_comma
 # --- only a snapshot is left ---
 
 
-def field(number, body):
-    size, length = len(body), b""
-    while size > 127:
-        size, length = size >> 7, length + bytes([size & 127 | 128])
-    return bytes([number << 3 | 2]) + length + bytes([size]) + body
-
-
-def full_state(lab):
-    state = state_of(lab)
-    names = [*(host.hostname for host in lab.state.hosts), "worker1"]
-    nodes = [node | {"hostnameOverride": name} for name, node in zip(names, rke_nodes(lab), strict=True)]
-    config = {"nodes": nodes, "systemImages": {"etcd": rke.rke_etcd_image_name(lab.state.etcd)}}
-    return json.dumps({name: part | {"rkeConfig": config} for name, part in state.items()}).encode()
-
-
-def in_the_database(lab):
-    value = b"k8s\0" + field(2, field(2, field(1, NAME.encode()) + field(2, full_state(lab))))
-    key = f"/registry/configmaps/kube-system/{NAME}".encode()
-    body = {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}
-    lab.client().connect("etcd1").request("POST", "/v3/kv/put", body)
-    return {"nightly": snapshot_of(lab)}
-
-
 def in_the_zip(lab):
     with zipfile.ZipFile(packed := io.BytesIO(), "w") as archive:
         archive.writestr("/backup/nightly", snapshot_of(lab))
@@ -205,11 +172,6 @@ def in_a_bundle(lab):
     with tarfile.open(fileobj=(packed := io.BytesIO()), mode="w:gz") as archive:
         archive.add(lab.host("etcd1").path(rke.SSL), "etc/kubernetes/.tmp")
     return {"nightly": snapshot_of(lab), "pki.bundle.tar.gz": packed.getvalue()}
-
-
-def snapshot_of(lab):
-    lab.shell("etcd1", "docker exec etcd etcdctl snapshot save /var/lib/rancher/etcd/saved")
-    return lab.host("etcd1").path("/var/lib/etcd/saved").read_bytes()
 
 
 @pytest.mark.parametrize(

@@ -13,13 +13,19 @@ from fleetrecover.lab.api_client import Watcher
 from fleetrecover.lab.pods import MANIFEST, kubeadm_etcd_image_name
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime.static_pod import PodManualCommands, StaticPods
-from tests.e2e import test_static_pod as pods
 from tests.e2e.advice import finding, type_lines
+from tests.e2e.builders import manifests, node_of
 from tests.e2e.conftest import ELECTION
 from tests.e2e.newcomer import Newcomer
 from tests.e2e.outages import assert_whole
+from tests.e2e.pods import (
+    afresh,
+    check_runtime_contract,
+    recover_beside_second_etcd,
+    recover_two_lost_disks_and_undo,
+    repair_lost_disk,
+)
 from tests.e2e.snapshots import content, restored, saved
-from tests.e2e.test_runtimes import node_of
 from tests.e2e.tool import Tool
 from tests.e2e.witness import Witness
 
@@ -38,7 +44,7 @@ def docker_lab() -> Iterator[Lab]:
 @pytest.fixture
 def three(docker_lab: Lab, tmp_path: Path) -> Iterator[tuple[Lab, Tool]]:
     """A healthy cluster. Afterwards the kubelet's containers must have its names, and no restart policy."""
-    yield pods.afresh(docker_lab, tmp_path)
+    yield afresh(docker_lab, tmp_path)
     for host in docker_lab.hosts:
         shown = "for id in $(docker ps -aq -f label=io.kubernetes.pod.uid); do docker inspect -f '{{json .}}' $id; done"
         for line in docker_lab.shell(host.name, f"{shown}; true").split("\n"):
@@ -57,19 +63,19 @@ def test_the_kubelet_cannot_change_the_kernel_settings_of_this_machine(docker_la
 
 
 def test_static_pods_on_docker_meet_the_runtime_contract(three):
-    pods.test_static_pods_meet_the_runtime_contract(three)
+    check_runtime_contract(three)
 
 
 @pytest.mark.parametrize("method", ["reseed", "reset"])
 def test_two_lost_disks_are_recovered_and_undone(three, method):
-    pods.test_two_lost_disks_of_three_are_recovered_and_undone(three, method, VERSION)
+    recover_two_lost_disks_and_undo(three, method, VERSION)
 
 
 def test_a_repair_leaves_the_operators_own_container_called_etcd_alone(three):
     """The joining member runs for a while under the manifest's name, which is etcd too."""
     lab, _ = three
     theirs = lab.shell("etcd3", f"docker create --name=etcd {kubeadm_etcd_image_name(VERSION)} etcdctl version")
-    pods.test_a_member_that_lost_its_disk_is_repaired(three)
+    repair_lost_disk(three)
     assert lab.shell("etcd3", "docker ps -aq --no-trunc --filter name=^/etcd$") == theirs
     assert lab.shell("etcd3", "docker ps -aq --filter name=fleetrecover") == ""
 
@@ -85,7 +91,7 @@ def test_a_host_without_a_manifest_or_image_gets_both(three):
 
 
 def test_a_second_static_etcd_keeps_running(three):
-    pods.test_a_second_static_etcd_keeps_running(three)
+    recover_beside_second_etcd(three)
 
 
 def test_stopped_members_are_started_from_init_on(three, tmp_path):
@@ -176,7 +182,7 @@ def test_a_restore_below_kubeadms_control_plane_and_its_undo(fleet):
     workload.deploy_workload(lab, "before")
     saved(tool, "nightly")
     workload.deploy_workload(lab, "later")
-    before, server = pods.manifests(lab), lab.shell("etcd1", "pgrep -x kube-apiserver")
+    before, server = manifests(lab), lab.shell("etcd1", "pgrep -x kube-apiserver")
     with Watcher(control_plane.create_api_client(lab.state)) as watcher:
         done = restored(tool, lab, "nightly", "--replace-living")
         assert workload.verify_kubernetes(lab, watcher).ok
@@ -187,4 +193,4 @@ def test_a_restore_below_kubeadms_control_plane_and_its_undo(fleet):
     lab.wait_healthy()
     workload.deploy_workload(lab, "again")
     assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "later", "again"}
-    assert pods.manifests(lab) == before
+    assert manifests(lab) == before

@@ -7,9 +7,9 @@ import pytest
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 from tests.e2e.advice import finding, type_lines, types, with_sudo_password
+from tests.e2e.builders import as_user
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole
-from tests.e2e.test_data_directories import as_user
 from tests.e2e.tool import Tool
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

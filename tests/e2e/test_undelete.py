@@ -4,46 +4,25 @@ import json
 import re
 import shlex
 import signal
-from base64 import b64decode
 from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
 import yaml
 
-from fleetrecover.lab import conda
 from fleetrecover.lab.api_client import ApiFailed
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import quoted, types
+from tests.e2e.builders import document, typed
+from tests.e2e.deleted import MANAGER, command_in, password, processes, stopped_while_writing, with_image
 from tests.e2e.kube import CLAIM, DISK, NODE_PORT, POD, Kube, pods_of, until
-from tests.e2e.test_history import document, typed
 from tests.harness.control_planes import start_on_other_hosts
 
 pytestmark = pytest.mark.lab
 SLOW = pytest.mark.slow
-MANAGER = "grep -lsx kube-controller /proc/[0-9]*/comm || true"
 MANAGERS_TMP = f'$(dirname "$({MANAGER})")/root/tmp'
 SERVERS = "grep -lsxE 'etcd|kube-apiserver' /proc/[0-9]*/comm || true"
-
-
-@pytest.fixture(scope="module")
-def programs(tmp_path_factory):
-    prefix = tmp_path_factory.mktemp("clients") / "prefix"
-    conda.install_conda_packages(["kubernetes-helm=3", "kubernetes-client=1.34"], prefix)
-    return prefix / "bin"
-
-
-def processes(lab, script):
-    return [lab.shell(host.name, script) for host in lab.hosts]
-
-
-def command_in(text):
-    return quoted(text)[0]
-
-
-def password(kube, name):
-    return b64decode(kube.get(f"secrets/shop/{name}")["data"]["password"]).decode()
 
 
 @pytest.mark.slow
@@ -109,17 +88,6 @@ def test_helm_upgrades_a_release_after_its_uninstall_was_reversed(fleet, program
         assert kube.state() == had and kube.get("clusterroles/web")
         assert json.loads(kube.type("helm -n shop status web -o json"))["info"]["status"] == "deployed"
         kube.type(upgrade)
-
-
-def stopped_while_writing(lab, tool, words, number):
-    """Send a signal as soon as some more of the config maps are back."""
-    client, prefix = lab.client(), "/registry/configmaps/shop/"
-    before = len(client.keys(prefix))
-    process = tool.start(*words)
-    wait_until(lambda: len(client.keys(prefix)) > before or process.poll() is not None, "the first keys", 300, 0.02)
-    process.send_signal(number)
-    __, said = process.communicate(timeout=300)
-    return process.returncode, said
 
 
 @SLOW
@@ -405,12 +373,6 @@ def owned_by(owner):
     meta = owner["metadata"]
     reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": meta["name"], "uid": meta["uid"]}
     return {"ownerReferences": [reference | {"controller": True}]}
-
-
-def with_image(name, image, **spec):
-    workload = pods_of(name, **spec)
-    workload["template"]["spec"] = {"containers": [{"name": "main", "image": image}]}
-    return workload
 
 
 def images(kube, app):

@@ -7,11 +7,14 @@ import pytest
 
 from fleetrecover.lab.api_client import ApiFailed
 from tests.e2e.advice import quoted
+from tests.e2e.builders import MANIFESTS, document, typed, use_keys
+from tests.e2e.deleted import (
+    command_in,
+    password,
+    with_image,
+)
 from tests.e2e.kube import Kube, until
 from tests.e2e.snapshots import restored, saved
-from tests.e2e.test_history import document, typed
-from tests.e2e.test_kubeadm import MANIFESTS, use_keys
-from tests.e2e.test_undelete import command_in, password, programs, with_image  # noqa: F401 - a fixture
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 WIDGET, DEFINITION = "widgets/shop/main", "customresourcedefinitions/widgets.lab.test"
@@ -19,7 +22,7 @@ KIND = {"apiVersion": "lab.test/v1", "kind": "Widget"}
 
 
 @pytest.fixture
-def shop(fleet, programs):  # noqa: F811
+def shop(fleet, programs):
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     kube = Kube(lab, programs)
     kube.make("namespaces/shop")

@@ -3,13 +3,13 @@
 import json
 import os
 import signal
-import time
 from pathlib import Path
 
 import pytest
 
 from fleetrecover.lab import Lab
 from fleetrecover.steps import ROLLING
+from tests.e2e.builders import until
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import Tool, list_containers
 from tests.harness.fault_matrix import CORRUPT, HOSTS, break_cluster, picture
@@ -140,12 +140,3 @@ def test_a_killed_lock_holder_does_not_block(fleet: Fleet) -> None:
     os.kill(first.pid, signal.SIGKILL)
     first.communicate()
     assert tool.recover(lab.name, "--method", "reset").document["outcome"] == "recovered"
-
-
-def until(true: object, seconds: float = 60) -> None:
-    """Wait until it is so."""
-    assert callable(true)
-    end = time.monotonic() + seconds
-    while not true():
-        assert time.monotonic() < end, "it did not come about"
-        time.sleep(0.02)

@@ -7,6 +7,7 @@ import pytest
 
 from fleetrecover.lab import Lab, systemd
 from tests.e2e.advice import type_lines
+from tests.e2e.builders import STARTS
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
 from tests.e2e.snapshots import saved
@@ -22,20 +23,6 @@ pytestmark = [
 ]
 
 HOSTS = ("etcd1", "etcd2", "etcd3")
-STARTS = """\
-[Unit]
-Description=etcd
-StartLimitIntervalSec=0
-
-[Service]
-ExecStart=@DOCKER@ start -a etcd
-ExecStop=@DOCKER@ stop etcd
-Restart=always
-RestartSec=2s
-
-[Install]
-WantedBy=lab.target
-"""
 DROP_IN = "/etc/systemd/system/etcd.service.d/50-fleetrecover.conf"
 
 

@@ -1,9 +1,7 @@
 """What could not be seen on a real host stays unknown, and a cause is named only on its own evidence."""
 
-import os
 import shutil
 from contextlib import ExitStack, contextmanager
-from pathlib import Path
 
 import pytest
 
@@ -12,6 +10,7 @@ from fleetrecover.runtime import manual
 from fleetrecover.shell.node_programs import PROGRAMS, Need
 from fleetrecover.steps import ROLLING
 from tests.e2e.advice import finding, type_lines, types, with_sudo_password
+from tests.e2e.builders import broken
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import image_on
 from tests.e2e.tool import restart_policy
@@ -23,26 +22,6 @@ EVERY = (*(each.name for each in PROGRAMS if each.need is not Need.RUNTIME and e
 """Without `sh` there is no login, which has its own tests."""
 GROUPS = 4
 """Each program takes four diagnoses. On a busy machine, all of them in one test would exceed a test's time limit."""
-
-
-@contextmanager
-def broken(lab, host, name, *, fails):
-    """The host has no such program, or one that prints nothing and exits with 1."""
-    root = Path(f"/proc/{lab.pid(host)}/root")
-    if (root / "usr/bin").stat().st_dev == Path("/usr/bin").stat().st_dev:
-        pytest.skip("the lab's hosts share this machine's /usr")
-    places = [root / each / name for each in ("usr/bin", "usr/sbin", "usr/local/bin", "usr/local/sbin")]
-    places = [each for each in places if os.path.lexists(each)]
-    for each in places:
-        each.rename(f"{each}.away")
-        if fails:
-            each.write_text("#!/bin/sh\nexit 1\n")
-            each.chmod(0o755)
-    try:
-        yield
-    finally:
-        for each in places:
-            Path(f"{each}.away").rename(each)
 
 
 def gains(before, after, name):

@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.lab.client import EtcdFailed
 from tests.e2e.advice import finding
-from tests.e2e.test_salvage import MEMBER
+from tests.e2e.builders import MEMBER
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 NETWORK = "/coreos.com/network"

@@ -16,9 +16,10 @@ from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.remote import open_transport
+from tests.e2e.builders import lead
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
-from tests.e2e.tool import Tool, query_leader, restart_policy, tree_hash
+from tests.e2e.tool import Tool, restart_policy, tree_hash
 from tests.fakes.local import Quiet
 from tests.harness.fault_matrix import picture
 
@@ -44,15 +45,6 @@ def test_three_lost_disks_of_five_are_recovered_and_undone(fleet: Fleet) -> None
     undone = tool.run("undo", "--last", "--yes", lab.name)
     assert undone.code == 0, undone.err
     assert {host.name: tree_hash(lab, host.name, "/var/lib/etcd") for host in lab.hosts} == was
-
-
-def lead(lab: Lab, name: str) -> None:
-    """Make that host's member the leader."""
-    leader = query_leader(lab)
-    if leader != name:
-        [status] = json.loads(lab.etcdctl(name, "endpoint", "status", "-w", "json").stdout)
-        moved = lab.etcdctl(leader, "move-leader", f"{status['Status']['header']['member_id']:x}")
-        assert moved.returncode == 0, moved.stderr
 
 
 @pytest.mark.parametrize(("old", "new"), [("3.5.30", "3.6.14"), ("3.6.14", "3.7.1")])

@@ -15,7 +15,7 @@ from fleetrecover.lab.system import wait_until
 from fleetrecover.records.journal import Journal
 from fleetrecover.remote import open_transport
 from fleetrecover.survey.collect import take_survey
-from tests.apply.test_stages import Onlooker
+from tests.apply.builders import Onlooker
 from tests.e2e.advice import type_lines, with_sudo_password
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import query_leader

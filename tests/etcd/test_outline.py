@@ -18,7 +18,7 @@ from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.parsing import gunzip_bounded
 from tests.etcd import both_ways, cases, fuzz
-from tests.etcd.test_renewals import renewing
+from tests.etcd.builders import renewing
 from tests.etcd.writers import cluster, put
 from tests.fakes.local import LocalTransport
 

@@ -1,19 +1,8 @@
 """The time of a WAL's last committed Kubernetes Leases."""
 
 from fleetrecover.etcd.wal import read_log
-from tests.etcd.writers import WalWriter, bytes_field, cluster, lease, varint_field
-
-KEY = b"/registry/leases/kube-system/kube-scheduler"
-
-
-def renewing(*times: int) -> WalWriter:
-    """Return a WAL in which the entries from index 4 on renew a Lease, in a transaction as the API server does."""
-    writer = cluster()
-    compare = bytes_field(1, varint_field(2, 2) + bytes_field(3, KEY) + varint_field(6, 7))
-    for index, seconds in enumerate(times, 4):
-        put = bytes_field(2, bytes_field(1, KEY) + bytes_field(2, lease(seconds)))
-        writer.entry(2, index, bytes_field(6, compare + bytes_field(2, put)))
-    return writer
+from tests.etcd.builders import renewing
+from tests.etcd.writers import bytes_field, cluster, lease
 
 
 def test_one_clock_that_is_ahead_does_not_move_the_time() -> None:

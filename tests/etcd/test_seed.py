@@ -8,7 +8,7 @@ from hypothesis import given, settings, strategies as st
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import seed
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, STATE, encode_wal_frame
+from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, encode_wal_frame
 from fleetrecover.etcd.log import HardState, Log, Position, compare_logs
 from fleetrecover.etcd.seed import (
     HEAD,
@@ -23,6 +23,7 @@ from fleetrecover.etcd.seed import (
 )
 from fleetrecover.etcd.wal import read_log
 from tests.etcd import cases
+from tests.etcd.builders import ALARMS, REVOKE, written
 from tests.etcd.reseeding import seeded
 from tests.etcd.writers import add, cluster, put
 
@@ -210,18 +211,6 @@ def test_a_segment_may_end_right_after_its_metadata() -> None:
     assert seed._parse_expected_record("0.wal", whole, 16, METADATA) == ((b"me", 7), len(whole))
     with pytest.raises(FormatError, match="does not begin with its checksum and its member"):
         seed._parse_expected_record("0.wal", whole[:-1], 16, METADATA)
-
-
-def written(*payloads: bytes) -> bytes:
-    """Frames as a booted copy adds them: each entry, and a state."""
-    entries = (b"\x08\x00\x10\x02\x18\x05" + (bytes([0x22, len(each)]) + each if each else b"") for each in payloads)
-    return b"".join(
-        encode_wal_frame(STATE, seed.encode_hard_state(2, 5), 1) + encode_wal_frame(ENTRY, entry, 1)
-        for entry in entries
-    )
-
-
-REVOKE, ALARMS = b"\x4a\x02\x08\x07", b"\x52\x00"
 
 
 @pytest.mark.parametrize(

@@ -26,7 +26,7 @@ from tests.etcd.writers import WalWriter, conf_change, put
 from tests.golden.fleets import lost, recovered, serving, wiped_last
 from tests.golden.stage import RUN, Situation, acted
 from tests.golden.standins import exchanged
-from tests.report.test_timeline import KILLED, RESUMED
+from tests.report.builders import KILLED, RESUMED
 
 SIZES = {80: 24, 100: 40, 160: 50}
 """Columns, and rows of a terminal that has them."""

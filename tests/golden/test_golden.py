@@ -14,6 +14,7 @@ from fleetrecover import shell
 from fleetrecover.cli.manpage import list_manual_entries
 from fleetrecover.cli.root import build_click_group
 from tests.golden.answers import answers_text
+from tests.golden.builders import same
 from tests.golden.commands import MADE, module_text
 from tests.golden.scenes import names, scene
 from tests.golden.stage import say
@@ -22,18 +23,6 @@ from tests.golden.texts import ANSWERS, SCRIPTS, TEXTS, read_scripts, scene_text
 
 PASTED = ("plan", "run-config")
 """What is said there are scripts: a line of theirs stays one."""
-SHOWN = 60
-"""Lines of a difference that are told."""
-
-
-def same(kept: str, now: str, name: str) -> None:
-    """Fail with what differs, in a bounded number of lines."""
-    if kept == now:
-        return
-    told = list(difflib.unified_diff(kept.splitlines(), now.splitlines(), f"kept {name}", "now", lineterm="", n=2))
-    more = f"\n… and {len(told) - SHOWN} lines more" if len(told) > SHOWN else ""
-    wanted = "if that is right: python -m tests.golden --write"
-    pytest.fail("\n".join([*told[:SHOWN], wanted]) + more, pytrace=False)
 
 
 @pytest.mark.sampled(first=1)

@@ -21,6 +21,7 @@ from tests.fakes.nodes import Unit, make_container
 from tests.fakes.recovery import all_steps, planned
 from tests.fakes.restore import RestoreFleet
 from tests.fakes.undo import UndoFleet
+from tests.golden.builders import parsed
 from tests.golden.fleets import (
     SeenFleet,
     half_restored,
@@ -41,8 +42,8 @@ from tests.golden.fleets import (
 from tests.golden.scenes import SEEDS
 from tests.golden.stage import say
 from tests.golden.texts import TEXTS
+from tests.sources import MODULES, nodes_of
 from tests.terminal import commands_in, with_backquotes
-from tests.test_layers import MODULES, nodes_of
 from tests.worlds.harness import exchanged
 from tests.worlds.invariants import judge_world
 
@@ -59,17 +60,6 @@ def named() -> Iterator[str]:
     for path in sorted(TEXTS.iterdir()):
         if path.suffix in (".txt", ".term") and path.stem not in ("answers", "scripts"):
             yield from commands_in(path.read_text())
-
-
-def parsed(words: list[str]) -> None:
-    """Have the program's own parser read a command line, and do nothing. Raises its usage errors."""
-    command: Any = typer.main.get_command(root.app)
-    above = command.make_context("fleetrecover", ["runs"])
-    while hasattr(command, "get_command"):
-        name, *words = words
-        command = command.get_command(above, name)
-        assert command is not None, f"there is no command {name}"
-    command.make_context(name, words, parent=above)
 
 
 @pytest.mark.long

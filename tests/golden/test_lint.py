@@ -5,13 +5,8 @@ import subprocess
 
 import pytest
 
-from fleetrecover.model import Command
-from fleetrecover.remote.script import OPENING, build_batch_script
-from fleetrecover.shell import pods, services
-from fleetrecover.shell.base import Action, Probe
-from fleetrecover.shell.node_programs import PROGRAMS
-from fleetrecover.shell.syntax import load_node_script
-from tests.golden.commands import FILES, MADE
+from tests.golden.builders import scripts
+from tests.golden.commands import FILES
 
 INTENDED = {
     "SC1007": "`a= b=` sets both to nothing",
@@ -20,22 +15,6 @@ INTENDED = {
     "SC2221,SC2222": "one refusal of etcd has a case of its own before that for all of them",
     "SC3013": "dash, bash and busybox all have `test -ef`",
 }
-
-
-def scripts():
-    yield "batch", OPENING + build_batch_script([Command("nothing", "true")]).text.decode()
-    yield "pods inside", pods._EXEC
-    yield "services inside", services.INSIDE
-    for each in PROGRAMS:
-        if each.substitute:
-            yield f"substitute {each.name}", load_node_script(each.substitute)
-    for module, made in MADE.items():
-        for label, value in made():
-            command = value.command if isinstance(value, Action | Probe) else value
-            if isinstance(command, Command):
-                yield f"{module} {label}", command.script
-            elif label.startswith("schedule_script"):
-                yield label, value
 
 
 def shortest_with_each_file():

@@ -12,9 +12,9 @@ from babel.messages import Catalog
 
 from fleetrecover import errors
 from fleetrecover.language.message import Placeholder, parse_template
+from tests.language.builders import english_in
 from tests.language.catalogue import KEYWORDS, MO, PACKAGE, compiled, extracted, forms, translations, untranslated
-from tests.language.test_commands import english_in
-from tests.test_layers import all_nodes
+from tests.sources import all_nodes
 
 pytestmark = pytest.mark.long
 

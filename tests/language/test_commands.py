@@ -9,14 +9,8 @@ from fleetrecover.cli.context import settings
 from fleetrecover.cli.manpage import list_manual_entries
 from tests.golden.scenes import scene
 from tests.golden.stage import say
-from tests.terminal import COMMAND, commands_in
-
-ENGLISH = re.compile(r"(?<![\w/`.=-])[A-Za-z][a-z']+ [a-z][a-z']+ [a-z][a-z']+(?![\w/`=-]|\.\w)")
-"""Three words in a row. The Chinese texts keep single terms, such as `leader`, and pairs, such as `etcd learner`."""
-
-
-def english_in(text: str) -> list[str]:
-    return [line for line in COMMAND.sub("", text).splitlines() if ENGLISH.search(line)]
+from tests.language.builders import english_in
+from tests.terminal import commands_in
 
 
 @pytest.mark.sampled(first=0)

@@ -21,7 +21,7 @@ from fleetrecover.records import documents
 from fleetrecover.records.journal import Journal
 from fleetrecover.report.support import build_support_files
 from fleetrecover.report.terminal import SafeConsole
-from tests.language.test_commands import english_in
+from tests.language.builders import english_in
 from tests.worlds.builders import serving, wiped
 from tests.worlds.harness import exchanged
 

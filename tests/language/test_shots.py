@@ -5,8 +5,8 @@ import re
 import pytest
 from rich.cells import cell_len
 
+from tests.golden.builders import same
 from tests.golden.terminals import ESCAPES
-from tests.golden.test_golden import same
 from tests.language.shots import KEPT, NAMES, shot
 
 

@@ -19,8 +19,8 @@ from fleetrecover.remote.bulk import SMALL, BulkUnavailable, ProcessWire, RelayP
 from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
+from tests.remote.builders import left, running
 from tests.remote.sshd import PLAIN_USER, Sshd
-from tests.remote.test_script import left, running
 
 lab = pytest.mark.lab
 needs_client = pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")

@@ -36,8 +36,8 @@ from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
 from fleetrecover.remote.reach import NotReady, _NoGreeting
 from fleetrecover.survey.collect import take_survey
+from tests.remote.builders import running
 from tests.remote.sshd import NO_SHELL_USER, PLAIN_USER, SUDO_USER, Sshd, free_port, make_key, public
-from tests.remote.test_script import running
 
 lab = pytest.mark.lab
 HELLO = Command("hello", "echo hello")

@@ -33,8 +33,8 @@ from fleetrecover.remote.openssh import (
     make_socket_directory,
 )
 from fleetrecover.remote.openssh_errors import parse_ssh_error
+from tests.remote.builders import running
 from tests.remote.sshd import Sshd, make_key, public
-from tests.remote.test_script import running
 
 lab = pytest.mark.lab
 needs_client = pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")

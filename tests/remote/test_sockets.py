@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.remote.sockets import ProxySocket, connect_tcp
-from tests.remote.test_script import running
+from tests.remote.builders import running
 
 
 @pytest.fixture

@@ -7,9 +7,9 @@ from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Problem
 from fleetrecover.flows.check import ClusterRow
 from fleetrecover.report.checks import check_document, print_check_report, print_cluster_table
-from tests.checks.test_checks import asked, observed
+from tests.checks.builders import asked, observed
 from tests.diagnosis.builders import healthy_survey, with_node_facts
-from tests.report.test_console import Screen
+from tests.report.builders import Screen
 
 
 @pytest.mark.parametrize("width", [80, 100, 160])

@@ -12,7 +12,7 @@ from fleetrecover.steps import ROLLING, Fence, Stage, StopDependents
 from fleetrecover.survivor.choice import CONDITION, ProofKind
 from tests.diagnosis.builders import healthy_survey, with_node_facts
 from tests.planning import builders as planning
-from tests.report.test_console import RUN, Screen, fleet
+from tests.report.builders import RUN, Screen, fleet
 
 
 def summary(survey, diagnosis, plan, **choice):

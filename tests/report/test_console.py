@@ -8,76 +8,22 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.merging import merge_similar_findings
-from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import CheckResult, Verification
-from fleetrecover.facts import Problem, Survey
 from fleetrecover.language import _
 from fleetrecover.next_steps import as_advice
-from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.journal import PastRun
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report import console, diagnosis as judging, runs, timeline
 from fleetrecover.report.tables import Column, Row, choose_columns_to_fit, print_table, print_wrapped, wrap_words
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.steps.labels import list_step_classes
-from tests.fakes.nodes import FakeFleet, make_log
+from tests.report.builders import RUN, Screen, fleet
 
-RUN = "r20260102T120000Z-ab12"
 ALSO_WORDS = ("Fence", "Join", "Promote", "Adopt")
 CLASS_NAMES = re.compile(rf"\b({'|'.join(k.__name__ for k in list_step_classes() if k.__name__ not in ALSO_WORDS)})\b")
-
-
-class Screen:
-    """A terminal (or none) of so many columns, without colours."""
-
-    def __init__(self, width: int, *, terminal: bool = True) -> None:
-        self.width = width
-        self.file = io.StringIO()
-        self.out = SafeConsole(
-            file=self.file,
-            width=width,
-            height=10_000,
-            force_terminal=terminal,
-            color_system=None,
-            highlight=False,
-            _environ={},
-        )
-
-    @property
-    def text(self) -> str:
-        return self.file.getvalue()
-
-    @property
-    def lines(self) -> list[str]:
-        return self.text.splitlines()
-
-    def check(self) -> None:
-        """Nothing is wider than the screen, so the terminal breaks nothing."""
-        assert all(len(line) <= self.width for line in self.lines), [x for x in self.lines if len(x) > self.width]
-
-
-def fleet(nodes: int, *, away: int = 1) -> tuple[Survey, Diagnosis, Plan]:
-    """So many nodes, two with data, the last ones away and declared dead."""
-    found = FakeFleet.broken(nodes, wiped=nodes - away - 2, dead=away)
-    for each in found.nodes[:2]:
-        each.data = make_log(each.number, nodes, 1000)
-    survey = found.survey()
-    said = "10.0.0.9 port 22 did not answer within 10 s"
-    gone = tuple(
-        node
-        if node.reachable
-        else replace(node, problem=Problem("unreachable", f"{node.name}: {said}", "try `ssh x true`"))
-        for node in survey.nodes
-    )
-    survey = replace(survey, nodes=gone)
-    wish = RecoverOptions(frozenset(node.name for node in gone if not node.reachable))
-    judged = diagnose(survey, wish)
-    return survey, judged, make_plan(survey, judged, wish, run=RUN, started="", tool="")
 
 
 # --- tables ---

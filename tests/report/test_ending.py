@@ -9,7 +9,7 @@ from fleetrecover.language import _, set_language
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
 from fleetrecover.next_steps import Advice, NextStep, as_advice
 from fleetrecover.report.ending import print_ending
-from tests.report.test_console import Screen
+from tests.report.builders import Screen
 
 LONG = "ssh 10.0.0.1 \"docker stop -t 30 etcd && mv /var/lib/etcd/member /var/lib/etcd/member.copy && echo 'a  b'\""
 

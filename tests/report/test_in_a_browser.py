@@ -8,8 +8,7 @@ import pytest
 from fleetrecover.report import html
 from fleetrecover.report.timeline import build_timeline
 from tests.report.browser import Browser, browser
-from tests.report.test_svg import WHOLE
-from tests.report.test_timeline import KILLED, NASTY, RESUMED
+from tests.report.builders import KILLED, NASTY, RESUMED, WHOLE
 
 pytestmark = pytest.mark.long
 

@@ -21,7 +21,7 @@ from fleetrecover.records.documents import report_document
 from fleetrecover.report.console import print_recovery_report, print_verification
 from fleetrecover.report.diagnosis import print_plan_for_confirmation
 from tests.planning.builders import NO_STATUS, healthy_survey, with_node
-from tests.report.test_console import Screen
+from tests.report.builders import Screen
 from tests.worlds.builders import off, on, product, say, serving  # noqa: F401 - product is a fixture
 from tests.worlds.obstacles import SLOW, Case, Site
 

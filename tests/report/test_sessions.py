@@ -17,8 +17,7 @@ from fleetrecover.report.markdown import render_markdown
 from fleetrecover.report.support import build_support_files
 from fleetrecover.report.timeline import build_timeline
 from tests.flows.builders import survey_with_private_names
-from tests.report.test_console import Screen
-from tests.report.test_timeline import KILLED, begin, event
+from tests.report.builders import KILLED, Screen, begin, event
 
 BOTH = pytest.mark.parametrize("render", [render_html, render_markdown])
 CHECKS = (

@@ -11,48 +11,7 @@ from fleetrecover.report.summary import build_run_summary, list_members_before_a
 from fleetrecover.report.svg import GAP, lay_out_step_bars
 from fleetrecover.report.timeline import Timeline, build_timeline
 from fleetrecover.steps.labels import step_display_name
-from tests.report.test_timeline import KILLED, NASTY, RESUMED, begin
-
-CHOICE = {
-    "name": "etcd1",
-    "why": "its log is the longest",
-    "proof": "provably-complete",
-    "logs_read": 2,
-    "logs_needed": 2,
-}
-NODES = [
-    {"name": "etcd1", "reachable": True, "etcd": {"version": "3.4.23", "healthy": False}, "log": {"index": 9}},
-    {"name": "etcd2", "reachable": True, "etcd": {}, "log": None},
-    {"name": "etcd3", "reachable": False},
-]
-LOST = {"verdict": "quorum-lost", "remedy": "reset", "why": "no leader", "survivor": CHOICE, "nodes": NODES}
-
-
-def at(second: float, kind: str, **more: Any) -> dict[str, Any]:
-    return {"at": f"2026-01-01T00:00:{second:06.3f}Z", "event": kind} | more
-
-
-def step(second: float, name: str, node: str, seconds: float, **more: Any) -> list[dict[str, Any]]:
-    ended = {"step": name, "node": node, "seconds": seconds, "detail": "", "error": None} | more
-    return [at(second, "intent", step=name, node=node), at(second + seconds, "result", **ended)]
-
-
-REPORT = {
-    "members": ["etcd1", "etcd2"],
-    "revision_before": 61,
-    "revision_after": 61,
-    "hash_equal": True,
-    "seconds_to_writable": 20.5,
-}
-WHOLE = [
-    at(0, "begin", command="recover", survivor="etcd1", diagnosis=LOST),
-    at(0, "stage", name="fence", title="Fence every node"),
-    *step(1, "Fence", "etcd1", 2.0, detail="etcd.old"),
-    *step(1, "Fence", "etcd2", 4.0, detail="etcd.old"),
-    *step(5, "KeepData", "etcd1", 0.5, detail="/var/lib/etcd.fleetrecover/r1/original"),
-    *step(6, "AwaitQuorum", "etcd1", 10.0),
-    at(30, "end", outcome="recovered", report=REPORT),
-]
+from tests.report.builders import CHOICE, KILLED, LOST, NASTY, RESUMED, WHOLE, at, begin, step
 
 
 class Page(HTMLParser):

@@ -14,37 +14,7 @@ from fleetrecover.report import markdown
 from fleetrecover.report.html import render_html
 from fleetrecover.report.summary import build_run_summary, list_remaining_backups
 from fleetrecover.report.timeline import build_timeline, timeline_document
-
-NASTY = "<script>alert(1)</script> & \"quoted\" 'too' [bold]x[/]"
-
-
-def begin(**more: Any) -> dict[str, Any]:
-    """The first event of a session."""
-    return {"at": "2026-01-01T00:00:00.000Z", "event": "begin", "command": "recover", "survivor": "etcd1"} | more
-
-
-def event(kind: str, **more: Any) -> dict[str, Any]:
-    """Any other event."""
-    return {"at": "2026-01-01T00:00:01.000Z", "event": kind} | more
-
-
-KILLED = [
-    begin(dead=["etcd3"]),
-    event("stage", name="fence", title="Fence every node"),
-    event("intent", step="Fence", node="etcd1"),
-    event("command", node="etcd1", name="fence", shown="docker stop etcd"),
-    event("result", step="Fence", node="etcd1", seconds=0.25, detail="etcd.old", error=None),
-    event("intent", step="Fence", node="etcd2"),
-    event("unknown", node="etcd2", name="fence", error="the connection dropped"),
-]
-RESUMED = [
-    begin(),
-    event("stage", name="members", title="Bring etcd2 in"),
-    event("intent", step="AddMember", node="etcd2"),
-    event("command", node="etcd1", name="member-add", shown="etcdctl member add"),
-    event("result", step="AddMember", node="etcd2", seconds=1.5, detail="", error="etcd2: too few started members"),
-    event("end", outcome="partial", report={"checks": [{"name": "members", "ok": False, "detail": NASTY}]}),
-]
+from tests.report.builders import KILLED, NASTY, RESUMED, begin, event
 
 
 class TestTheStory:

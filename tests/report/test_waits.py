@@ -22,7 +22,7 @@ from fleetrecover.shell import probes
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.steps import AwaitQuorum, EnsureImage, Fence, FenceTarget, Promote
 from tests.fakes.transport import FakeTransport
-from tests.survey.test_memory import Conversing
+from tests.survey.builders import Conversing
 
 PATHS = RunPaths("/keep", "r1")
 

@@ -21,7 +21,7 @@ from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.run_names import LAST, match_run_id
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.restore import broken as restoring
-from tests.report.test_console import Screen
+from tests.report.builders import Screen
 
 
 def next_of(survey: Survey, wish: RecoverOptions) -> str:

@@ -15,8 +15,8 @@ from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import ContainerManualCommands
 from tests.advised import advised, typed
 from tests.fakes.surveys import container
+from tests.sources import MODULES, nodes_of
 from tests.terminal import NESTED_QUOTE
-from tests.test_layers import MODULES, nodes_of
 
 CHANGING_VERBS = {"stop", "start", "rename", "remove", "autostart", "no_autostart", "copy_out", "get_image"}
 CHANGING_COMMAND = re.compile(

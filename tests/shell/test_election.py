@@ -11,10 +11,7 @@ from fleetrecover.etcd.messages import encode_timeout_now
 from fleetrecover.etcd.protobuf import iter_fields as read
 from fleetrecover.shell import election
 from fleetrecover.shell.election import ElectionCandidate, build_timeout_now_request, trigger_election
-from fleetrecover.shell.evidence import CertificateFiles
-
-FILES = CertificateFiles("/k/p.pem", "/k/p key.pem", "/k/ca.pem")
-MEMBER = ElectionCandidate("https://10.0.0.1:2380", 0xA1, 0xB2, 0xC3, 1_000_000_007, 1, (2380,), FILES)
+from tests.shell.builders import MEMBER
 
 
 def test_the_election_trigger_is_a_raft_timeout_now_message() -> None:

@@ -15,7 +15,7 @@ from fleetrecover.shell import node_programs
 from fleetrecover.shell.base import NO_PROGRAM, NOT_RUN
 from fleetrecover.shell.node_programs import PROGRAMS, Need
 from fleetrecover.shell.syntax import find_command_names
-from tests.golden.test_lint import scripts
+from tests.golden.builders import scripts
 from tests.shell.shells import EACH_SHELL, program
 
 NAMES = {each.name for each in PROGRAMS}

@@ -4,7 +4,6 @@ import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -17,21 +16,15 @@ from fleetrecover.lab.system import wait_until
 from tests.e2e import runbook
 from tests.report.browser import browser
 from tests.site import outputs
+from tests.site.builders import ROOT, TEXT, WRITTEN, commands, playbook
 
 pytestmark = pytest.mark.long
 
-ROOT = Path(__file__).parents[2]
-ARGUMENTS = r"fleetrecover ((?:[^`\n;|#<>&]|<(?=\w))*)"
-INLINE = re.compile(rf"(?:`|\$ |then ){ARGUMENTS}")
-PROMPTED = re.compile(rf"^\$ {ARGUMENTS}", re.MULTILINE)
-TYPED = re.compile(rf"^(?:.* root )?{ARGUMENTS}", re.MULTILINE)
 LINK = re.compile(r"(?<!!)\[[^\]]*\]\(([^)\s]+)\)")
 HEADING = re.compile(r"^#+ (.+)$", re.MULTILINE)
 PATH = re.compile(r"[` ]((?:tests|benchmarks|deploy)/[\w/.-]+|fleetrecover/language/[\w.]+)")
 MODULE = re.compile(r"python -m ([\w.]+)")
 NUMBER = re.compile(r"\d+(?:[.,]\d+)+|\d{3,}")
-WRITTEN = [*sorted(ROOT.glob("README*.md")), *sorted((ROOT / "docs").glob("*.md")), ROOT / "benchmarks/README.md"]
-TEXT = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 
 
 @pytest.fixture(scope="module")
@@ -40,15 +33,6 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     target = tmp_path_factory.mktemp("pages") / "all"
     subprocess.run([sys.executable, ROOT / "scripts" / "pages.py", target], check=True)
     return target
-
-
-def commands(text: str) -> Iterator[str]:
-    """The arguments of each fleetrecover command in a page. Commands inside quoted output are left out."""
-    for found in INLINE.finditer(TEXT.sub("", text)):
-        yield found[1].strip()
-    for block in TEXT.findall(text):
-        for found in (PROMPTED if block.startswith("```console") else TYPED).finditer(block):
-            yield found[1].strip()
 
 
 def problem(words: list[str], entries: dict[str, ManualEntry]) -> str:
@@ -163,11 +147,6 @@ def test_an_error_is_listed_by_its_message_with_its_advice_under_its_exit_code(p
     usage = (pages / "reference/exit-codes/2.md").read_text(encoding="utf-8")
     assert "| unknown task: ‹task› | one of: ‹choices› |" in usage
     assert "UsageError" not in usage
-
-
-def playbook(page: str) -> str:
-    [block] = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs" / page).read_text(encoding="utf-8"), re.DOTALL)
-    return block
 
 
 def test_the_chinese_page_has_the_playbook_that_the_lab_runs() -> None:

@@ -4,7 +4,7 @@ import os
 import random
 from collections.abc import Iterator
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -15,7 +15,7 @@ from fleetrecover.cli.context import settings
 from fleetrecover.cli.subcommands import snapshot
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.errors import Refused
-from fleetrecover.shell.schedule import PREFIX, LostRevisions, ScheduleStatus
+from fleetrecover.shell.schedule import LostRevisions, ScheduleStatus
 from fleetrecover.snapshots import prune as flow
 from fleetrecover.snapshots.catalogue import Catalogue, LatestData, estimate_restore_loss, make_catalogue
 from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
@@ -24,20 +24,9 @@ from fleetrecover.snapshots.prune import Pruning, group_by_point_in_time, has_ge
 from fleetrecover.snapshots.schedule import ScheduleRow
 from tests.fakes.surveys import node, status, survey
 from tests.odd import SEED
+from tests.snapshots.builders import HOURS, START, file, scheduled
 
-START = datetime(2026, 1, 1, tzinfo=UTC)
 NOW = START + timedelta(days=400)
-HOURS = 3600
-
-
-def file(node: str, name: str, identity: str = "", state: SnapshotState = SnapshotState.WHOLE) -> SnapshotCopy:
-    """A whole snapshot; its content is its own if not said otherwise."""
-    return SnapshotCopy(node, f"/s/{name}", name, 100, 0.0, state, identity=identity or f"{node} {name}", revision=1)
-
-
-def scheduled(seconds: float) -> str:
-    """The name that our schedule gives so many seconds after the start."""
-    return f"{PREFIX}{START + timedelta(seconds=seconds):%Y-%m-%dT%H:%M:%SZ}"
 
 
 def fleet_of(period: int, times: int, offsets: dict[str, float]) -> Catalogue:

@@ -11,7 +11,7 @@ from fleetrecover.snapshots.findings import snapshot_finding
 from fleetrecover.snapshots.prune import select_expired_snapshots
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
-from tests.snapshots.test_prune import HOURS, START, file, scheduled
+from tests.snapshots.builders import HOURS, START, file, scheduled
 
 
 def test_prune_keeps_the_last_snapshots_from_before_the_cluster_was_wiped(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,7 +20,7 @@ from fleetrecover.shell.schedule import (
     read_schedule_status,
     remove_schedule,
 )
-from tests.shell.test_snapshots import Node
+from tests.shell.builders import Node
 from tests.snapshots.systemd import NotPossible, systemd
 
 

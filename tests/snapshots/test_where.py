@@ -13,7 +13,7 @@ from fleetrecover.snapshots.catalogue import make_catalogue, select_snapshot
 from fleetrecover.snapshots.listing import resolve_local_file, snapshot_name_from_path
 from fleetrecover.snapshots.names import parse_exact_time
 from fleetrecover.snapshots.save import SavedSnapshot
-from tests.snapshots.test_prune import file
+from tests.snapshots.builders import file
 
 DIRECTORY = "/opt/rke/etcd-snapshots"
 ZIP, BARE = "2022-11-16T03:42:54Z_etcd.zip", "16.12.2019_backup"

@@ -41,8 +41,7 @@ from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, node, status, survey
 from tests.fakes.transport import FakeTransport, failed
-from tests.survey.builders import sound
-from tests.survey.test_round_trips import live
+from tests.survey.builders import live, sound
 
 STOPPED = {"containers": (container("exited"),)}
 

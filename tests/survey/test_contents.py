@@ -21,7 +21,7 @@ from fleetrecover.shell.syntax import printf
 from fleetrecover.survey.contents import compare_keys
 from fleetrecover.survey.live import RunningMember
 from tests.fakes import history
-from tests.survey.test_hashes import seen
+from tests.survey.builders import seen
 
 SAME = dict.fromkeys(("n1", "n2", "n3"), 41)
 

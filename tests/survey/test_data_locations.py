@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -34,31 +34,7 @@ from tests.golden.fleets import lost, serving, wiped_last
 from tests.golden.stage import Situation, say
 from tests.planning.builders import with_container, with_node
 from tests.shell.shells import EACH_SHELL
-from tests.survey.builders import sound
-
-
-def inspected(
-    *words: str, env: tuple[str, ...] = (), binds: Mapping[str, str] | None = None, **more: Any
-) -> dict[str, Any]:
-    """What `inspect` says of a container; `binds`: host path → container path."""
-    mounts = {"/var/lib/etcd": "/data"} if binds is None else binds
-    return {
-        "Id": "aa",
-        "Name": "/etcd",
-        "Image": "sha256:e",
-        "Created": "2026-01-01T00:00:00Z",
-        "Config": {"Image": "quay.io/coreos/etcd:v3.5.9", "Cmd": list(words), "Env": list(env), "Labels": {}} | more,
-        "State": {"Status": "exited"},
-        "HostConfig": {
-            "NetworkMode": "host",
-            "Binds": [f"{a}:{b}" for a, b in mounts.items()],
-            "RestartPolicy": {"Name": "always"},
-        },
-        "Mounts": [
-            {"Type": "bind", "Source": a, "Destination": b, "RW": True, "Mode": "", "Propagation": "rprivate"}
-            for a, b in mounts.items()
-        ],
-    }
+from tests.survey.builders import inspected, sound
 
 
 def facts(*words: str, file: str | None = None, **more: Any) -> Container:

@@ -1,7 +1,6 @@
 """Members are compared at the revision of the one that has most: who lacks it is told, and is no part of a whole cluster."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -10,10 +9,10 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
 from fleetrecover.diagnosis.verification import expect_all_hosts_as_members, run_verification_checks
-from fleetrecover.facts import Hashes, Proof, Survey
+from fleetrecover.facts import Hashes, Proof
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.survey.hashes import collect_member_hashes
-from tests.diagnosis.builders import healthy_survey
+from tests.survey.builders import seen
 
 REVISIONS = {"n1": 41, "n2": 40, "n3": 41}
 
@@ -41,17 +40,6 @@ class Etcds:
             return Result(command, 1, b"", said)
         answer = b'[{"Endpoint":"e","HashKV":{"header":{"revision":41},"hash":7,"compact_revision":-1}}]'
         return Result(command, 0, answer, b"")
-
-
-def seen(revisions: dict[str, int]) -> Survey:
-    found = healthy_survey()
-    nodes = []
-    for node in found.nodes:
-        assert node.status is not None
-        config = replace(node.containers[0], state="running")
-        status = replace(node.status, revision=revisions[node.name])
-        nodes.append(replace(node, status=status, containers=(config,)))
-    return replace(found, nodes=tuple(nodes))
 
 
 def hashes(revisions: dict[str, int], etcds: Any) -> Any:

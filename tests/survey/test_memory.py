@@ -3,31 +3,17 @@
 import os
 import tracemalloc
 from base64 import b64encode
-from collections.abc import Sequence
 from pathlib import Path
 
 from fleetrecover.bounds import MIB
-from fleetrecover.model import Command, Host, Result
-from fleetrecover.remote.bulk import ProcessWire
-from fleetrecover.remote.conversation import Conversation
+from fleetrecover.model import Host
 from fleetrecover.shell.probes import WalFile
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from tests.etcd.writers import WalWriter, put
-from tests.fakes.local import LocalTransport
+from tests.survey.builders import Conversing
 
 ENTRIES, ENTRY = 64, MIB // 4
-
-
-class Conversing(LocalTransport):
-    """This machine's sh, talked to as a node's is."""
-
-    def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
-        wire = ProcessWire(["sh"], 60)
-        try:
-            return Conversation(host.name, wire, commands).run()
-        finally:
-            wire.finish()
 
 
 def test_a_wal_segment_is_held_in_memory_only_once(tmp_path: Path) -> None:

@@ -16,8 +16,7 @@ from fleetrecover.survey.collect import take_survey
 from tests.etcd.writers import WalWriter, etcd_db, put
 from tests.fakes.counting import Counting, in_series
 from tests.fakes.transport import Answer, FakeTransport, Reply
-from tests.survey.builders import sound
-from tests.survey.test_data_locations import inspected
+from tests.survey.builders import inspected, live, sound
 
 HOSTS = tuple(Host(f"etcd{number}", f"10.0.0.{number}") for number in (1, 2, 3))
 HERE = ("data-listing", "wal-file", "ranges", "stamps", "signs", "made")
@@ -30,18 +29,6 @@ Look = Callable[..., tuple[Survey, tuple[str, ...]]]
 def run(_host: Host, command: Command) -> Reply:
     done = subprocess.run(["sh"], input=command.script.encode(), capture_output=True, check=False)
     return Reply(done.stdout, done.stderr, done.returncode)
-
-
-def live(number: int) -> dict[str, Answer]:
-    """What a member with a leader answers."""
-    header = {"member_id": number, "cluster_id": 9, "revision": 5, "raft_term": 2}
-    status = {"header": header, "version": "3.5.16", "leader": 1, "raftIndex": 9, "raftTerm": 2, "dbSize": 1}
-    return {
-        "endpoint-status": json.dumps([{"Endpoint": "x", "Status": status}]),
-        "endpoint-health": "x is healthy: successfully committed proposal: took = 2ms",
-        "member-list": json.dumps({"header": header, "members": [{"ID": n, "name": f"etcd{n}"} for n in (1, 2, 3)]}),
-        "alarm-list": json.dumps({"header": header}),
-    }
 
 
 @pytest.fixture

@@ -16,34 +16,7 @@ from fleetrecover.shell import distributions, services
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.survey.reader import NodeReader
 from tests.shell.shells import EACH_SHELL, program, run
-from tests.systemd.test_settings import found, part
-
-HOME = "/var/lib/rancher/k3s/server/db/etcd"
-TLS = "/var/lib/rancher/k3s/server/tls/etcd"
-SETTINGS = f"""advertise-client-urls: https://10.0.0.1:2379
-client-transport-security:
-  cert-file: {TLS}/server-client.crt
-  client-cert-auth: true
-  key-file: {TLS}/server-client.key
-  trusted-ca-file: {TLS}/server-ca.crt
-data-dir: {HOME}
-election-timeout: 5000
-experimental-initial-corrupt-check: true
-experimental-watch-progress-notify-interval: 5000000000
-force-new-cluster: true
-heartbeat-interval: 500
-listen-client-http-urls: https://127.0.0.1:2382
-listen-client-urls: https://127.0.0.1:2379,https://10.0.0.1:2379
-listen-peer-urls: https://127.0.0.1:2380,https://10.0.0.1:2380
-log-outputs:
-- stderr
-logger: zap
-name: server-1-5eed0001
-socket-options:
-  reuse-port: true
-"""
-"""As k3s writes it (`pkg/daemons/executor/executor.go`, ETCDConfig), after a reset of its own."""
-UNIT = "ExecStart={ path=/usr/local/bin/k3s ; argv[]=/usr/local/bin/k3s server ; ignore_errors=no ; x }"
+from tests.systemd.builders import HOME, SETTINGS, TLS, UNIT, found, part
 
 
 def test_a_servers_etcd_settings_come_from_its_generated_config() -> None:

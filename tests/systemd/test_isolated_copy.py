@@ -7,8 +7,7 @@ import pytest
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.runtime.portable import without_secrets
 from fleetrecover.runtime.systemd import Systemd
-from tests.systemd.test_distributions import HOME, SETTINGS, UNIT
-from tests.systemd.test_settings import KUBESPRAY, PATRONI, YAML, found, part
+from tests.systemd.builders import HOME, KUBESPRAY, PATRONI, SETTINGS, UNIT, YAML, found, part
 
 ISOLATION = {
     "data-dir": "/copy",

@@ -1,26 +1,22 @@
 """What starts an etcd, as systemd shows it: Kubespray's, Debian's and Red Hat's units, and those with a configuration file."""
 
-import base64
 import subprocess
-from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from fleetrecover.errors import FormatError
-from fleetrecover.facts import Container, NodeFacts
+from fleetrecover.facts import NodeFacts
 from fleetrecover.lab import kubespray, layout
 from fleetrecover.model import Fleet, Host, Result
-from fleetrecover.runtime import Listed, systemd_facts
+from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.systemd import Systemd
 from fleetrecover.shell import actions, services
-from fleetrecover.shell.base import Probe
 from fleetrecover.shell.paths import RunPaths
 from fleetrecover.survey.other_clusters import read_cluster_identities
 from fleetrecover.systemd import settings
 from tests.shell.shells import program, run
+from tests.systemd.builders import KUBESPRAY, PATRONI, YAML, found, packed, part
 
 HOSTS = layout.build_host_specs("10.0.0.0/24", 3, ("systemd",) * 3)
 DEBIAN = (
@@ -34,32 +30,6 @@ RED_HAT = (
 ETCD_CONF = (
     'ETCD_NAME=db1\nETCD_DATA_DIR="/var/lib/etcd/default.etcd"\nETCD_LISTEN_CLIENT_URLS="http://localhost:2379"\n'
 )
-PATRONI = (
-    "ExecStart={ path=/usr/local/bin/etcd ; argv[]=/usr/local/bin/etcd --config-file=/etc/etcd.yml ; ignore_errors=no }",
-)
-KUBESPRAY = (
-    "ExecStart={ path=/usr/local/bin/etcd ; argv[]=/usr/local/bin/etcd ; ignore_errors=no ; start_time=[n/a] }",
-)
-YAML = "name: db1\ndata-dir: /srv/etcd\ninitial-advertise-peer-urls: http://10.0.0.1:2380\nforce-new-cluster: false\n"
-
-
-def packed(text: str) -> str:
-    return base64.b64encode(text.encode()).decode()
-
-
-def part(*lines: str, file: str = "", name: str = "etcd", status: str = "exited") -> str:
-    head = [f"{name}.service", f"name={name}", f"status={status}", "policy=always", "program=/x/etcd", "version=3.4.23"]
-    return "\n".join([*head, *lines, *([f"file=/etc/x {packed(file)}"] if file else []), ""])
-
-
-def found(*parts: str, files: Mapping[str, str] | None = None, wanted: str = "etcd") -> tuple[Container, ...]:
-    def read(probe: Probe[Any]) -> Any:
-        text = next((text for path, text in (files or {}).items() if path in probe.command.script), None)
-        if text is None:
-            raise FormatError("no such file", source="file")
-        return text.encode()
-
-    return Systemd().instances(Listed(tuple({"text": text} for text in parts), wanted), read)
 
 
 def test_a_kubespray_unit_is_read() -> None:

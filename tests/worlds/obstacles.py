@@ -16,7 +16,7 @@ from fleetrecover.language import _
 from fleetrecover.next_steps import CommandForHost
 from fleetrecover.report.ending import print_next_steps
 from fleetrecover.report.next_steps import next_steps_document, split_command
-from tests.report.test_console import Screen
+from tests.report.builders import Screen
 from tests.worlds import oracle
 from tests.worlds.builders import off, stopped, wiped
 from tests.worlds.harness import Answer, Clock, Command, exchanged, type_in

@@ -24,7 +24,7 @@ from tests.worlds.harness import Clock, Command, exchanged, recorded, type_in
 from tests.worlds.manual_changes import live_with_people, renaming
 from tests.worlds.outages import draw
 from tests.worlds.step_effects import Hands
-from tests.worlds.test_backing_out import FAULTS, broken_cluster
+from tests.worlds.undone import FAULTS, broken_cluster
 from tests.worlds.world import Hazard
 
 WORLDS_PER_FILE = 50

@@ -9,19 +9,20 @@ from fleetrecover.flows.undo import flow as undo_flow
 from tests.worlds import oracle
 from tests.worlds.builders import new_machine, off, on, product, serving, wiped  # noqa: F401
 from tests.worlds.harness import Command, type_in
-from tests.worlds.test_backing_out import (
+from tests.worlds.undone import (
     RECOVER,
     RESTORE,
-    UNDO,
     UNDO_ANYWAY,
     assert_every_screen_names_the_undo,
+    cancel_undo,
     has_raised,
+    interrupt_undo,
     open_undos,
     restored_cluster,
     restored_from,
     with_member_that_cannot_start,
 )
-from tests.worlds.world import Hazard, World
+from tests.worlds.world import World
 
 
 def recovered() -> World:
@@ -37,17 +38,6 @@ def restored() -> World:
 
 def restored_with_units() -> World:
     return restored_from("units")[1]
-
-
-def interrupt_undo(world: World, when, command: Command = UNDO) -> str:
-    run, world.hazard = world.last_run, Hazard(1, "interrupt", when=when)
-    assert type_in(world, command).code == 130
-    return run
-
-
-def cancel_undo(world: World) -> str:
-    """Press Ctrl-C once the undo has done all that comes before its first stop."""
-    return interrupt_undo(world, lambda now: not now.hosts[0].has_api_server, UNDO_ANYWAY)
 
 
 def assert_serves(world: World, writes: set[int]) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.golden.test_golden import same
+from tests.golden.builders import same
 from tests.worlds.decisions import WORLDS, decided, kept
 
 

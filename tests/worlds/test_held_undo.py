@@ -11,7 +11,7 @@ from fleetrecover.planning.plan import RevisionAction
 from tests.worlds import hosts, oracle
 from tests.worlds.builders import off, on, product, serving, stopped, wiped  # noqa: F401
 from tests.worlds.harness import Command, type_in
-from tests.worlds.test_backing_out import (
+from tests.worlds.undone import (
     RECOVER,
     RESTORE,
     UNDO,

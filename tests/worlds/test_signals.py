@@ -14,7 +14,7 @@ from tests.worlds import oracle
 from tests.worlds.builders import off, product, stopped, wiped  # noqa: F401
 from tests.worlds.harness import Answer, Command, type_in
 from tests.worlds.step_effects import Hands
-from tests.worlds.test_backing_out import RECOVER, RESTORE, UNDO, UNDO_ANYWAY, broken_cluster, with_restore
+from tests.worlds.undone import RECOVER, RESTORE, UNDO, UNDO_ANYWAY, broken_cluster, with_restore
 from tests.worlds.world import Hazard, World
 
 

@@ -9,18 +9,19 @@ from fleetrecover.flows.undo import flow as undo_flow
 from tests.worlds import oracle
 from tests.worlds.builders import off, on, product, serving  # noqa: F401
 from tests.worlds.harness import Answer, Command, build_environment, type_in
-from tests.worlds.test_backing_out import (
+from tests.worlds.undone import (
     RESTORE,
     UNDO,
     UNDO_ANYWAY,
+    cancel_undo,
     has_raised,
+    interrupt_undo,
     open_undos,
     restored_cluster,
     restored_from,
     with_member_that_cannot_start,
     with_restore,
 )
-from tests.worlds.test_cancelled_undo import cancel_undo, interrupt_undo
 from tests.worlds.world import Hazard, World
 
 
