@@ -435,7 +435,7 @@ def _snapshots() -> Iterator[Made]:
     yield "link_snapshot", kept.link_snapshot("/s/a b", "/kept/a b")
     yield "copy_snapshot", kept.copy_snapshot("/s/a b", "/kept/a b", 10**8)
     yield "move_snapshot", kept.move_snapshot("/s/a b", "/kept/a b", "/run/moved", may_be_other_disk=True)
-    yield "move_snapshots_back", kept.move_snapshots_back("/run/moved")
+    yield "move_snapshots_back", kept.move_snapshots_back("/run/moved", 812)
     yield "resolve_path", kept.resolve_path("/s/a b")
     yield "leave_token", kept.leave_token(["/a b", "/c"], ".token")
     yield "find_token", kept.find_token(["/a b", "/c"], ".token")

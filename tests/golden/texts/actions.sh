@@ -1170,6 +1170,7 @@ undo: -
 mark-undoing: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
+rm -f /d.keep/r1/undone
 echo raise > /d.keep/r1/undoing
 sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 undo: -
