@@ -6,6 +6,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import combinations, pairwise
+from operator import attrgetter
 
 from fleetrecover.checks.snapshots import OLDEST, RANCHER_SERIES, RKE_SERIES
 from fleetrecover.cluster.bumps import subtract_guessed_bumps
@@ -83,7 +84,7 @@ def select_expired_snapshots(
 ) -> Pruning:
     """Select the intact snapshots beyond a series' `retain_count` latest points in time and older than `retain_seconds`.
 
-    A snapshot has to be expired by its own time, by its file's and by its revision, because each of them can mislead.
+    A snapshot has to be expired by its time or name, by its file's time and by its revision, because each can mislead.
     Damaged snapshots, other clusters' and the latest are always kept. So is a snapshot that `marks` or the live `revision`
     show to be ahead of the cluster, because it may be the only copy of that data. For `period`, see
     `group_by_point_in_time`. The rows in `spared` are left to their maker's retention.
@@ -100,6 +101,9 @@ def select_expired_snapshots(
     # Those that stay anyway must not displace the snapshots with the cluster's latest data.
     current = [row for row in intact if row not in lost and row not in kept_by_runs]
     retained |= _select_latest_of_each_series(current, count, period, _rank_by_revision)
+    # Files that have no time of their own, and were copied back after a rebuild, are in order only by their names.
+    undated = [row for row in current if row.taken is None and row.time <= now + AHEAD]
+    retained |= _select_latest_of_each_series(undated, count, period, attrgetter("names"))
     if retain_seconds:
         old = now - timedelta(seconds=retain_seconds)
         retained.update(row for row in intact if max(row.time, row.written) >= old)

@@ -46,6 +46,11 @@ def test_the_latest_by_time_by_file_and_by_revision_all_stay():
     assert expired(files, 1, days=11) == ["etcd-5.db"]
 
 
+def test_without_leases_the_last_name_stays_though_it_was_copied_first_and_has_a_lower_revision():
+    files = [file("etcd-03.db", "10T00:00", 5), file("etcd-02.db", "11T00:00", 4), file("etcd-01.db", "12T00:00", 9)]
+    assert expired(files, 1) == ["etcd-02.db"]
+
+
 def test_names_are_one_series_only_if_they_differ_in_nothing_but_digits():
     nightly = [file(f"nightly-202701{day}.db", f"{day}T02:00", revision=day) for day in (17, 18, 19)]
     others = [file(name, "02T02:00") for name in ("monthly-202701.db", "nightly-2027011.db", "before-upgrade.db")]
