@@ -80,7 +80,8 @@ class RestoreFleet(UndoFleet):
             return
         assert node.data is None, "data would be moved over other data"
         assert node.serving is None
-        node.data, node.bare = make_log(node.number, len(self.nodes), 3), False
+        restored = node.run_dirs[max(node.run_dirs)].manifest.restored
+        node.data, node.bare = replace(make_log(node.number, len(self.nodes), 3), cluster_id=restored.cluster), False
         self.part(node.name, remove="restored")
 
     def start_new(self, node: Node, step: s.StartNew) -> None:
