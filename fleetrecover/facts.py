@@ -67,6 +67,14 @@ class Problem:
     hint: str | None = None
 
 
+class Datastore(StrEnum):
+    """What a k3s or RKE2 server uses in place of an etcd of its own."""
+
+    SQLITE = "sqlite"
+    EXTERNAL = "datastore-endpoint"
+    OTHER_SERVERS = "disable-etcd"
+
+
 @dataclass(frozen=True)
 class Server:
     """The k3s or RKE2 server that embeds an etcd. `program` is "k3s" or "rke2".
@@ -88,6 +96,8 @@ class Server:
     snapshots: str = ""
     architecture: str = ""
     has_etcdctl: bool = True
+    _: KW_ONLY
+    datastore: Datastore | None = None  # by its settings and files; None while its etcd runs
 
 
 @dataclass(frozen=True)
@@ -1055,6 +1065,7 @@ class Survey:
     sightings: tuple[Sighting, ...] = ()
     # One for each pair that could be compared; None unless a member has failed etcd's initial corruption check.
     comparisons: tuple[ContentComparison, ...] | None = None
+    without_etcd: Mapping[str, Datastore] = field(default_factory=dict)  # hosts that are not among the `nodes`
 
     @cached_property
     def derived_cache(self) -> dict[Hashable, Any]:
@@ -1072,10 +1083,12 @@ class Survey:
         return tuple(status for node in self.nodes if (status := node.status_if_healthy) is not None)
 
     def node(self, name: str) -> NodeFacts:
-        """Return the facts of the host called `name`; KeyError if there is none."""
+        """Return the facts of the host called `name`; KeyError if there is none. A server without etcd has no facts."""
         for node in self.nodes:
             if node.name == name:
                 return node
+        if name in self.without_etcd:
+            return NodeFacts(self.fleet.host(name), reachable=True)
         raise KeyError(name)
 
     def accessible_node(self, name: str) -> NodeFacts | None:

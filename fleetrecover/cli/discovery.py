@@ -40,6 +40,7 @@ lazy from fleetrecover.snapshots.copies import SnapshotState
 lazy from fleetrecover.survey import collect, second_opinion
 lazy from fleetrecover.survey.cache import ReadCache
 lazy from fleetrecover.survey.search import find_etcd
+lazy from fleetrecover.survey.without_etcd import NoEtcd
 
 if TYPE_CHECKING:  # a dataclass would load the lazy imports that its fields name
     from fleetrecover.facts import Problem
@@ -122,7 +123,11 @@ def draft_inventory_from_file(source: ClusterSource) -> Draft:
         survey = collect.take_survey(fleet, transport, logs=False)
     _refuse_if_no_login_works(survey, source)
     for host in (node.host for node in survey.nodes if node.reachable):
-        search = _search_host_for_etcd(replace(survey.fleet, hosts=(host,)), source.instance, None).search
+        try:
+            search = _search_host_for_etcd(replace(survey.fleet, hosts=(host,)), source.instance, None).search
+        except NoEtcd as error:
+            draft = replace(draft, notes=(*draft.notes, error.message))
+            continue
         if own_container(search.survey, search.survey.nodes[0]) is not None:
             return _with_discovered_settings(draft, search, source)
         searches.append(search)

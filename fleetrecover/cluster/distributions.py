@@ -9,7 +9,7 @@ datastore". Without those files it restores them from the datastore, which it de
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.replica import have_diverged
 from fleetrecover.cluster.versions import data_version_of_node, image_version, oldest_running_version
-from fleetrecover.facts import NodeFacts, PodSetup, Server, Survey
+from fleetrecover.facts import Datastore, NodeFacts, PodSetup, Server, Survey
 from fleetrecover.language import _
 from fleetrecover.runtime import runtime_name_of
 
@@ -24,6 +24,20 @@ def server_directory(survey: Survey, node: NodeFacts) -> str:
     """The directory `server` of the node's k3s or RKE2; empty if it has neither."""
     server = k3s_or_rke2_server_of(survey, node)
     return server.directory if server is not None else ""
+
+
+def datastore_without_etcd(survey: Survey, node: NodeFacts) -> Datastore | None:
+    """Return what a server uses in place of etcd; None unless it was seen to have no etcd data, and to run no etcd."""
+    server, data = k3s_or_rke2_server_of(survey, node), node.data
+    if server is None or data is None or node.is_healthy:
+        return None
+    return None if data.has_member or data.forbidden or data.absent is not None else server.datastore
+
+
+def describe_missing_etcd(host: str, datastore: Datastore) -> str:
+    if datastore is Datastore.SQLITE:
+        return _("{node} does not use etcd: it stores its data in SQLite", node=host)
+    return _("{node} does not use etcd of its own: it has the setting {setting}", node=host, setting=datastore.value)
 
 
 def lacks_etcd_binaries(survey: Survey, node: NodeFacts) -> bool:

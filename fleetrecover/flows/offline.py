@@ -152,7 +152,8 @@ def parse_saved_survey(data: bytes, source: str) -> SavedSurvey:
     except InputError as error:
         raise InputError(format_text("{}: {}", source, error.message), hint=AGAIN) from error
     names = [host.name for host in found.survey.fleet.hosts]
-    if names != [node.name for node in found.survey.nodes] or len(set(names)) != len(names):
+    with_etcd = [name for name in names if name not in found.survey.without_etcd]
+    if with_etcd != [node.name for node in found.survey.nodes] or len(set(names)) != len(names):
         raise InputError(
             _("{source}: saved.survey.nodes: expected one node for each host in the inventory", source=source),
             hint=AGAIN,

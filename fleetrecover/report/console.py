@@ -7,6 +7,7 @@ from dataclasses import replace
 from rich.console import Console
 from rich.markup import escape
 
+from fleetrecover.cluster.distributions import describe_missing_etcd
 from fleetrecover.cluster.instances import describe_instance, own_container, own_instance_name
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import find_supervised_instances
@@ -67,6 +68,8 @@ def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: boo
     """
     out.print(_("Cluster {cluster}", cluster=translate_and_escape(survey.fleet.cluster)), soft_wrap=True)
     print_survey_table(out, survey, full=full, narrow=narrow)
+    for name, datastore in survey.without_etcd.items():
+        print_wrapped(out, describe_missing_etcd(name, datastore))
 
 
 def print_survey_table(out: Console, survey: Survey, *, full: bool, narrow: bool) -> None:

@@ -12,13 +12,17 @@ from collections.abc import Mapping, Sequence
 lazy import yaml
 
 from fleetrecover.errors import Unsupported
-from fleetrecover.facts import Server
+from fleetrecover.facts import Datastore, Server
 from fleetrecover.language import _
 from fleetrecover.runtime.base import Read
 from fleetrecover.shell import distributions
 
 _NAMES = {"d": "data-dir", "t": "token", "c": "config"}
-_WANTED = ("data-dir", "token", "token-file", "config", "https-listen-port", "disable-apiserver", "etcd-snapshot-dir")
+_SWITCHES = ("disable-apiserver", "disable-etcd")
+_WANTED = (
+    *("data-dir", "token", "token-file", "config", "https-listen-port", "etcd-snapshot-dir", "datastore-endpoint"),
+    *_SWITCHES,
+)
 
 
 def read_distribution_server(
@@ -56,7 +60,17 @@ def read_distribution_server(
         join_port=9345 if distribution == "rke2" else port,
         api_port=port if found["disable-apiserver"] in ("", "false") else 0,
         snapshots=found["etcd-snapshot-dir"] or f"{directory}/db/snapshots",
+        datastore=None if running_server_dir else _find_other_datastore(found, files),
     ), files.etcd_config
+
+
+def _find_other_datastore(settings: Mapping[str, str], files: distributions.ServerFiles) -> Datastore | None:
+    """A server that has lost `server/db` has none of these signs. A move to etcd renames SQLite's file."""
+    if settings["datastore-endpoint"]:
+        return Datastore.EXTERNAL
+    if settings["disable-etcd"].lower() in ("true", "yes", "1"):
+        return Datastore.OTHER_SERVERS
+    return Datastore.SQLITE if files.sqlite else None
 
 
 def _parse_server_flags(argv: Sequence[str]) -> dict[str, str]:
@@ -64,7 +78,7 @@ def _parse_server_flags(argv: Sequence[str]) -> dict[str, str]:
     for word, following in zip(argv, (*argv[1:], ""), strict=False):
         name, equals, value = word.lstrip("-").partition("=")
         if word.startswith("-") and (name := _NAMES.get(name, name)) in _WANTED:
-            found[name] = value if equals else "true" if name == "disable-apiserver" else following
+            found[name] = value if equals else "true" if name in _SWITCHES else following
     return found
 
 

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig, etcdctl_tls_files, find_config_file_path, local_client_url
 from fleetrecover.etcd.config_file import MOST_BYTES, parse_config_file_flags
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Server
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Datastore, Server
 from fleetrecover.language import _, format_text
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.distributions import read_distribution_server
@@ -136,6 +136,9 @@ def read_service_instance(row: ServiceRow, read: Read) -> Container:
             problem = _("--config-file={path}: it could not be read: {error}", path=path, error=error.message)
         except Unsupported as error:
             problem = error.message
+    # Such a server forwards port 2379 to a member, whose status would be taken for its own.
+    if server is not None and server.datastore is Datastore.OTHER_SERVERS:
+        row = replace(row, single={**row.single, "listens": "no"})
     return replace(
         parse_or_raise_format_error("services", lambda: _build_service_facts(row, spec, problem)),
         server=server,

@@ -80,6 +80,7 @@ class ServerFiles:
     etcd_config: bool
     token: bool
     authority: str
+    sqlite: bool
 
 
 def probe_server_files(server: str) -> Probe[ServerFiles]:
@@ -87,12 +88,13 @@ def probe_server_files(server: str) -> Probe[ServerFiles]:
     script = sh(t"""s={server}
 [ ! -s "$s/{ETCD}/config" ] || echo config
 [ ! -s "$s/token" ] || echo token
+[ ! -s "$s/db/state.db" ] || echo sqlite
 [ ! -s "$s/tls/etcd/server-ca.crt" ] || echo "ca=$(sha256sum <"$s/tls/etcd/server-ca.crt" | cut -c 1-64)"
 """)
 
     def parse(result: Result) -> ServerFiles:
         values = dict(line.partition("=")[::2] for line in result.text.splitlines())
-        return ServerFiles("config" in values, "token" in values, values.get("ca", "")[:64])
+        return ServerFiles("config" in values, "token" in values, values.get("ca", "")[:64], "sqlite" in values)
 
     return Probe(Command("server-files", script, timeout=limits.PEEK), parse)
 

@@ -271,7 +271,9 @@ def query_schedule_statuses(
     if not any(row.installed for row in rows):
         return tuple(rows)
     survey = survey or take_survey(fleet, transport, logs=False)
-    rows = [_judge_installed_schedule(survey, row) for row in rows]
+    rows = [
+        _judge_installed_schedule(survey, row) for row in rows if row.installed or row.node not in survey.without_etcd
+    ]
     missing = _("the other members have a schedule, but this one has none; run `fleetrecover snapshot schedule`")
     lacking = hosts_without_schedule(rows)
     return tuple(replace(row, problem=row.note or missing) if row.node in lacking else row for row in rows)

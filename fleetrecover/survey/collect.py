@@ -61,6 +61,7 @@ from fleetrecover.survey.status import (
     status_probe,
 )
 from fleetrecover.survey.symptoms import collect_symptoms, notable_log_lines_probe
+from fleetrecover.survey.without_etcd import drop_servers_without_etcd
 from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.timestamps import parse_iso_timestamp
@@ -328,7 +329,7 @@ def _read_all_nodes(
         for host in fleet.hosts
     ]
     survey = Survey(fleet, tuple(nodes), utc_now_iso(), binaries=read_binaries(fleet.etcd.binaries))
-    return resolve_open_undos(with_local_host_names(survey))
+    return drop_servers_without_etcd(resolve_open_undos(with_local_host_names(survey)), transport)
 
 
 def reread_lagging_nodes(

@@ -20,6 +20,7 @@ from fleetrecover.shell.search import EtcdTraces, WalHolder, find_etcd_processes
 from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.without_etcd import NoEtcd
 
 _STATIC_POD = "static-pod"
 _OF_KUBELET = "k8s_"
@@ -99,6 +100,14 @@ def _survey_named_instance(fleet: Fleet, transport: Transport, instance: str) ->
 def _survey_each_runtime(first: Survey, transport: Transport, etcd_traces: EtcdTraces | None) -> list[Survey]:
     """Survey the host with each runtime until its etcd is certain, and then under each name that those have missed."""
     fleet, surveys, on_kubelet = first.fleet, [first], _runs_on_kubelet(first)
+    without_etcd: list[NoEtcd] = []
+
+    def survey_with(settings: EtcdSettings) -> None:
+        try:
+            surveys.append(take_survey(replace(fleet, etcd=settings), transport))
+        except NoEtcd as error:  # the server's external etcd may be on this host too
+            without_etcd.append(error)
+
     is_only_one = (
         etcd_traces
         and not etcd_traces.processes
@@ -109,9 +118,12 @@ def _survey_each_runtime(first: Survey, transport: Transport, etcd_traces: EtcdT
     # Without containerd, the static pod's survey waits for a timeout. It comes last unless there is a sign of a pod.
     for runtime in sorted(KINDS, key=lambda kind: (kind == _STATIC_POD) != on_kubelet):
         if runtime != fleet.etcd.runtime and not is_only_one and not _is_standard_etcd_running(surveys[-1]):
-            surveys.append(take_survey(replace(fleet, etcd=replace(fleet.etcd, runtime=runtime)), transport))
-    missed = _settings_for_missed_etcds(fleet, etcd_traces, surveys) if etcd_traces else []
-    return [*surveys, *(take_survey(replace(fleet, etcd=settings), transport) for settings in missed)]
+            survey_with(replace(fleet.etcd, runtime=runtime))
+    for settings in _settings_for_missed_etcds(fleet, etcd_traces, surveys) if etcd_traces else ():
+        survey_with(settings)
+    if without_etcd and not any(each.nodes[0].containers or each.nodes[0].has_member_data for each in surveys):
+        raise without_etcd[0]
+    return surveys
 
 
 def _choose_host_etcd(

@@ -9,7 +9,7 @@ import pytest
 from fleetrecover.lab import Lab, systemd
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import UNITS
-from fleetrecover.lab.rancher import TOKEN
+from fleetrecover.lab.rancher import INNER, TOKEN
 from fleetrecover.lab.system import wait_until
 from tests.e2e.builders import as_installed, data, init, release, with_binaries
 from tests.e2e.conftest import Fleet
@@ -45,6 +45,10 @@ def lose_two(lab: Lab, own: str, *, start: bool) -> tuple[dict[str, str], str, l
 
 
 SERVER, CONFIG = "/var/lib/etcd/k3s/server", "/etc/rancher/k3s/config.yaml"
+ETCDCTL = (
+    f"{INNER}/etcdctl --endpoints=https://127.0.0.1:2379 --cacert={SERVER}/tls/etcd/server-ca.crt"
+    f" --cert={SERVER}/tls/etcd/server-client.crt --key={SERVER}/tls/etcd/server-client.key"
+)
 
 
 def await_hang(lab: Lab, name: str) -> None:
@@ -278,3 +282,63 @@ def test_a_kubelet_that_exits_under_rke2_is_quoted_from_its_log(newcomer) -> Non
         " systemctl start --no-block rke2-server",
     )
     assert "kubelet cannot start etcd: unknown field maxPod" in operator.begin().headline
+
+
+def replace_server(lab: Lab, name: str, config: str, program: str) -> None:
+    """Make a host a server without etcd data that has these settings, and runs these lines of shell."""
+    lab.shell(name, f"systemctl stop k3s; rm -rf {SERVER}/db; cat /usr/local/bin/k3s >/root/k3s")
+    lab.write(name, CONFIG, f"token: {TOKEN}\n{config}\n".encode())
+    lab.write(name, "/usr/local/bin/k3s", f"#!/bin/sh\nsystemd-notify --ready\n{program}\n".encode(), "755")
+    lab.shell(name, "systemctl start --no-block k3s")
+
+
+@pytest.mark.slow
+def test_a_server_with_only_the_control_plane_is_left_alone_by_a_recovery(fleet: Fleet) -> None:
+    """It forwards port 2379 to a member. Until its own member is removed, it counts."""
+    lab, tool = fleet(3, "3.5.30", runtime="k3s")
+    written = lab.client().fill("/before/", 50)
+    first = lab.host("etcd1").address
+    replace_server(lab, "etcd3", "disable-etcd: true", f"exec busybox nc -ll -p 2379 -e busybox nc {first} 2379")
+    named = tool.run("diagnose")
+    assert "its setting disable-etcd" in " ".join(named.out.split()), named.out
+    [old] = [line for line in lab.shell("etcd1", f"{ETCDCTL} member list").splitlines() if "node3-" in line]
+    lab.shell("etcd1", f"{ETCDCTL} member remove {old.partition(',')[0]}")
+    healthy = tool.run("diagnose")
+    assert healthy.code == 0, healthy.out
+    assert "etcd3 does not use etcd of its own" in healthy.out
+    assert tool.run("snapshot", "save", "nightly").code == 0
+    checked = tool.run("check")
+    assert checked.code == 0, checked.out
+    main = "systemctl show -p MainPID k3s"
+    before = lab.shell("etcd3", main)
+    lab.shell("etcd2", f"systemctl stop k3s; rm -rf {SERVER}/db")
+
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+
+    assert lab.client().verify(written, "etcd2").is_intact
+    assert lab.shell("etcd3", f"{main}; ls {SERVER}/db 2>/dev/null || true") == before
+
+
+@pytest.mark.slow
+def test_a_server_on_sqlite_is_restored_only_if_it_has_snapshots(fleet: Fleet, tmp_path: Path) -> None:
+    lab, tool = fleet(1, "3.5.30", runtime="k3s")
+    written = lab.client().fill("/before/", 50)
+    lab.shell("etcd1", f"k3s etcd-snapshot save; mv {SERVER}/db/snapshots /root/")
+    replace_server(lab, "etcd1", "", f"mkdir -p {SERVER}/db; echo SQLite >{SERVER}/db/state.db; exec sleep infinity")
+    wait_until(lab.host("etcd1").path(f"{SERVER}/db/state.db").exists, "k3s to start on SQLite")
+    drafted = init(lab, tmp_path, "init", "--from", f"root@{lab.host('etcd1').address}", "-o", "-")
+    assert "it stores its data in SQLite" in drafted.stderr
+    refused = tool.run("diagnose")
+    assert refused.code == 3, refused.out
+    assert "restore" not in refused.err
+
+    lab.shell("etcd1", f"mv /root/snapshots {SERVER}/db/; cat /root/k3s >/usr/local/bin/k3s")
+    lost = tool.run("diagnose")
+
+    assert lost.code == 11, lost.out
+    assert "has started on SQLite" in lost.out
+    assert "snapshot restore" in lost.out
+    snapshot = lab.shell("etcd1", f"ls {SERVER}/db/snapshots/*").strip()
+    restored = tool.run("snapshot", "restore", f"etcd1:{snapshot}", "--yes", lab.name)
+    assert restored.code == 0, restored.err
+    assert_ready(lab, tool, written)

@@ -9,6 +9,7 @@ import yaml
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import EtcdConfig
+from fleetrecover.facts import Datastore
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.runtime import Listed
 from fleetrecover.runtime.systemd import Systemd
@@ -132,6 +133,26 @@ def test_a_broken_file_is_named_and_not_quoted(tmp_path, text):
 )
 def test_the_source_of_a_servers_token_is_found(tmp_path, files, line, source):
     assert server(tmp_path, files, f"-d {tmp_path}/k3s", line).server.token_source == source
+
+
+@pytest.mark.parametrize(
+    ("files", "flags", "line", "datastore"),
+    [
+        ({}, "", "", None),
+        ({"server/db/state.db": "SQLite"}, "", "", Datastore.SQLITE),
+        ({"server/db/state.db.migrated": "SQLite"}, "", "", None),
+        ({"config.yaml": "datastore-endpoint: mysql://root:s3cret@db"}, "", "", Datastore.EXTERNAL),
+        ({}, "", "Environment=K3S_DATASTORE_ENDPOINT=mysql://root:s3cret@db", Datastore.EXTERNAL),
+        ({"config.yaml.d/50-rancher.yaml": '{"disable-etcd": true}'}, "", "", Datastore.OTHER_SERVERS),
+        ({}, "--disable-etcd", "", Datastore.OTHER_SERVERS),
+        ({"config.yaml": "disable-etcd: true"}, "--disable-etcd=false", "", None),
+        ({"config.yaml": "disable-etcd: true"}, "", "running=/in-use/server", None),
+    ],
+)
+def test_a_datastore_other_than_etcd_is_found(tmp_path, files, flags, line, datastore):
+    one = server(tmp_path, files, f"{flags} -d {tmp_path}/k3s", line)
+    assert one.server.datastore is datastore
+    assert "s3cret" not in repr(one)
 
 
 @pytest.mark.parametrize("shell", EACH_SHELL)

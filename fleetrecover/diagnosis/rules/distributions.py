@@ -2,12 +2,19 @@
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster.distributions import embedded_etcd_version, k3s_or_rke2_server_of, lacks_etcd_binaries
+from fleetrecover.cluster.distributions import (
+    datastore_without_etcd,
+    describe_missing_etcd,
+    embedded_etcd_version,
+    k3s_or_rke2_server_of,
+    lacks_etcd_binaries,
+)
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.versions import image_version
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
+from fleetrecover.diagnosis.suggestions import then_recover
 from fleetrecover.errors import Refused
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import Datastore, NodeFacts, Survey
 from fleetrecover.language import N_, _
 from fleetrecover.util.text import format_version, parse_version_numbers
 
@@ -81,4 +88,31 @@ def _describe_why_binaries_unusable(survey: Survey, node: NodeFacts, wanted: tup
     return ""
 
 
-RULES: tuple[Rule, ...] = (etcd_binaries_findings,)
+_NO_ETCD = FindingType("server-without-etcd", Severity.INFO, "{fact}", degrades=False, always_shown=True)
+_MEMBER_ON_SQLITE = _NO_ETCD.with_wording(
+    N_("{node} has started on SQLite, but may have had etcd. Objects written to SQLite are not carried back to etcd"),
+    severity=Severity.WARNING,
+)
+_MEMBER_WITHOUT_ETCD = _NO_ETCD.with_wording(
+    N_("{node} has a member, but its setting {setting} keeps etcd from starting"),
+    then_recover(N_("if {node} is to run etcd, remove that setting")),
+    severity=Severity.ERROR,
+)
+
+
+def disabled_etcd_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a member whose server would start no etcd on recovered data. One on SQLite prefers etcd's data."""
+    datastore = datastore_without_etcd(survey, node)
+    if datastore is not None and datastore is not Datastore.SQLITE:
+        yield _MEMBER_WITHOUT_ETCD.build_finding(node.name, setting=datastore.value)
+
+
+def _other_datastore_findings(survey: Survey) -> Iterator[Finding]:
+    for name, datastore in survey.without_etcd.items():
+        yield _NO_ETCD.build_finding(None, fact=describe_missing_etcd(name, datastore))
+    for node in survey.nodes:
+        if datastore_without_etcd(survey, node) is Datastore.SQLITE:
+            yield _MEMBER_ON_SQLITE.build_finding(node.name)
+
+
+RULES: tuple[Rule, ...] = (etcd_binaries_findings, _other_datastore_findings)

@@ -13,6 +13,7 @@ from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild
 from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, tls_file_findings
 from fleetrecover.diagnosis.rules.disks import backup_obstacle_findings
+from fleetrecover.diagnosis.rules.distributions import disabled_etcd_findings
 from fleetrecover.diagnosis.rules.elections import cut_off_findings
 from fleetrecover.diagnosis.rules.instances import (
     broken_launcher_findings,
@@ -187,6 +188,7 @@ def _unusable_host_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
             node.name, addresses=", ".join(node.lost_addresses), advice=new_address_advice(survey)
         )
     yield from unconfigured_etcd_findings(survey, node)
+    yield from disabled_etcd_findings(survey, node)
     if node.is_accessible:  # otherwise `connection_and_runtime_findings` has reported it
         yield from broken_launcher_findings(survey, node)
 

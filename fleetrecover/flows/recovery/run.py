@@ -468,7 +468,7 @@ class RecoveryRun:
         failed = self._left_out.errors
         for name, error in (failed | self.failures).items():
             absent_hosts[name] = error.message
-        hosts = tuple(host.name for host in self.env.fleet.hosts if host.name not in absent_hosts)
+        hosts = tuple(node.name for node in survey.nodes if node.name not in absent_hosts)
         latest_survey, verification = self.verify_members(survey, plan, hosts, absent_hosts)
         lost = {} if verification.ok else _unreachable_host_reasons(latest_survey, hosts)
         outcome = self.classify_outcome(plan, verification, lost_a_host=bool(lost))

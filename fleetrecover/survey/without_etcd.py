@@ -1,0 +1,67 @@
+"""Leave the k3s and RKE2 servers that have no etcd out of a survey, so that nothing counts them or changes them."""
+
+from dataclasses import replace
+
+from fleetrecover.cluster.distributions import datastore_without_etcd, describe_missing_etcd, k3s_or_rke2_server_of
+from fleetrecover.cluster.members import addresses_of, host_of_url
+from fleetrecover.errors import FormatError, InputError, RemoteError
+from fleetrecover.etcd.membership import Member
+from fleetrecover.facts import Datastore, LiveMember, NodeFacts, Survey
+from fleetrecover.language import _, join_text
+from fleetrecover.model import Transport
+from fleetrecover.shell.snapshots import glance_at_snapshot_dir
+from fleetrecover.survey.reader import NodeReader
+
+
+class NoEtcd(InputError):
+    """Every surveyed host is a server without etcd."""
+
+
+def drop_servers_without_etcd(survey: Survey, transport: Transport) -> Survey:
+    """Move those servers from `nodes` to `without_etcd`. Raises NoEtcd if no node is left."""
+    dropped = {}
+    for node in survey.nodes:
+        datastore = datastore_without_etcd(survey, node)
+        # An interrupted repair has removed the member, and still has to start its server.
+        if datastore is None or any(node.open_run_dirs()) or _is_named_as_member(survey, node):
+            continue
+        # A k3s server that has lost `server/db` starts on SQLite, unless it has `server:` or `cluster-init`.
+        if datastore is Datastore.SQLITE and not survey.healthy_nodes and _may_have_backups(survey, node, transport):
+            continue
+        dropped[node.name] = datastore
+    if not dropped:
+        return survey
+    nodes = tuple(
+        replace(node, ports=tuple(port for port in node.ports if port.name not in dropped))
+        for node in survey.nodes
+        if node.name not in dropped
+    )
+    if not nodes:
+        reasons = (describe_missing_etcd(survey.fleet.host(name).address, each) for name, each in dropped.items())
+        raise NoEtcd(join_text("; ", reasons), hint=_("if the cluster has servers with etcd, name those instead"))
+    return replace(survey, nodes=nodes, without_etcd=dropped)
+
+
+def _is_named_as_member(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether any member list, WAL or database names the node. A server's member is called HOSTNAME-RANDOM."""
+    members: list[Member | LiveMember] = []
+    for other in survey.nodes:
+        members += other.members or ()
+        if other.log is not None:
+            members += (*other.log.configuration.members, *other.log.configuration_at_end.members)
+        if other.db is not None:
+            members += other.db.members
+    addresses = {host_of_url(url) for member in members for url in member.peer_urls}
+    hostnames = {member.name.rpartition("-")[0] for member in members} - {""}
+    return node.hostname in hostnames or not addresses.isdisjoint(addresses_of(node))
+
+
+def _may_have_backups(survey: Survey, node: NodeFacts, transport: Transport) -> bool:
+    """Return whether a server has a run's backup or a snapshot. A directory that cannot be read may hold one."""
+    server, reader = k3s_or_rke2_server_of(survey, node), NodeReader(node.host, transport)
+    assert server is not None
+    try:
+        found = [reader.read(glance_at_snapshot_dir(path)) for path in (server.snapshots, survey.fleet.etcd.snapshots)]
+    except FormatError, RemoteError:
+        return True
+    return bool(node.run_dirs) or any(directory.forbidden or directory.files for directory in found)
