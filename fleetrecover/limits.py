@@ -233,7 +233,7 @@ CRASHES = 3
 NEXT_VOTER = 10.0
 """How long one voter may refuse a membership change as "unhealthy cluster" before the next is tried. 5 s is normal."""
 SERVER = 300.0
-"""Until a k3s or RKE2 server has joined as a voter, and again until its API server is ready."""
+"""Until a k3s or RKE2 server has started its etcd or joined as a voter, and again until its API server is ready."""
 JOINED = 120.0
 """Until a joining member has started and written its WAL."""
 MEMBER = Tries(attempts=451, total=90.0, first=0.2, longest=0.2)

@@ -10,7 +10,7 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.instances import describe_instance_and_log
-from fleetrecover.apply.waiting import build_start_failure_check, poll_with_progress, wait_healthy
+from fleetrecover.apply.waiting import StartWatch, poll_with_progress, wait_healthy
 from fleetrecover.cluster.distributions import embedded_etcd_version, lacks_etcd_binaries
 from fleetrecover.diagnosis.rules.distributions import require_etcd_binaries
 from fleetrecover.errors import InputError, Refused
@@ -32,10 +32,10 @@ def rejoin_server(driver: Driver, step: s.Rejoin) -> str:
         step, step.leader, distributions.stream_server_token(step.leader_directory), begin, _("the token"), retry=True
     )
     driver.run_action_with_retries(step, start)
-    check = build_start_failure_check(driver, step.node, step.name)
+    watch = StartWatch(driver, step.node, step.name)
 
     def find_promoted_member() -> Member | None:
-        check()
+        watch.raise_if_failed()
         member = driver.find_member_by_peer_urls(step.leader, step.peer_urls)
         return member if member is not None and member.name and not member.learner else None
 

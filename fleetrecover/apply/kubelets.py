@@ -72,7 +72,7 @@ def hand_to_kubelet(driver: Driver, step: Start) -> None:
         if step.ends_api_servers_on and step.node not in step.ends_api_servers_on:
             driver.sleep(limits.YIELD_TURN)
         # A host that is lost during its turn must not keep the others down. test_a_turn_that_never_ends_stops_no_other_member
-        with _take_turn(driver.start_turn):
+        with take_turn(driver.start_turn):
             _start_pod_despite_api_servers(driver, step)
     elif step.ends_api_servers_on:
         _start_pod_despite_api_servers(driver, step)
@@ -198,7 +198,7 @@ def _restart_turn(driver: Driver, node: str) -> Iterator[bool]:
     Hosts often share what makes a kubelet fail, so each restart waits for the result of the one before.
     """
     kubelets = driver.kubelets
-    with _take_turn(kubelets.turn):
+    with take_turn(kubelets.turn):
         if reason := _find_reason_against_restart(driver, node):
             _spare_kubelet(driver, node, reason)
             yield False
@@ -215,7 +215,8 @@ def _restart_turn(driver: Driver, node: str) -> Iterator[bool]:
 
 
 @contextmanager
-def _take_turn(lock: threading.Lock) -> Iterator[None]:
+def take_turn(lock: threading.Lock) -> Iterator[None]:
+    """Run the block after those of the other hosts, or after START_TURN."""
     has_turn = lock.acquire(timeout=limits.START_TURN)
     try:
         yield

@@ -10,7 +10,7 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver, find_member_with_peer_url
 from fleetrecover.apply.instances import describe_instance_and_log, launch_instance, query_instance_state
 from fleetrecover.apply.peer_port import require_peer_port_reachable
-from fleetrecover.apply.waiting import build_start_failure_check, poll_with_progress, wait_healthy
+from fleetrecover.apply.waiting import StartWatch, poll_with_progress, wait_healthy
 from fleetrecover.cluster.members import map_members_to_hosts, member_id_of
 from fleetrecover.diagnosis.advice import peer_url_update_advice
 from fleetrecover.diagnosis.quota import KeyUsage, quota_advice
@@ -88,7 +88,7 @@ def _build_voter_failure_check(driver: Driver, step: s.AddMember | s.RemoveMembe
                 step.node
             }:
                 if host is not None and driver.survey.node(host).is_accessible:
-                    checks[host] = build_start_failure_check(driver, host, driver.etcd_container_name(host))
+                    checks[host] = StartWatch(driver, host, driver.etcd_container_name(host)).raise_if_failed
         for each in checks.values():
             each()
 
@@ -310,7 +310,7 @@ def start_joiner_and_await_name(driver: Driver, step: s.Join) -> str:
     The member publishes its name through Raft, which can take longer than writing its WAL.
     """
     result = start_joiner(driver, step)
-    check = build_start_failure_check(driver, step.node, step.name)
+    check = StartWatch(driver, step.node, step.name).raise_if_failed
 
     def has_name() -> bool | None:
         member = driver.find_member_by_peer_urls(step.leader, step.peer_urls)
@@ -338,7 +338,7 @@ def is_joiner_running(driver: Driver, step: s.Join) -> bool:
 
 def await_joined(driver: Driver, step: s.Join, joining_member: Member) -> None:
     """Wait until the joiner has written a WAL in which it is a member."""
-    check = build_start_failure_check(driver, step.node, step.name)
+    check = StartWatch(driver, step.node, step.name).raise_if_failed
 
     def has_joined() -> bool | None:
         state = query_instance_state(driver, step.node, step.name)
@@ -399,7 +399,7 @@ def promote_learner(driver: Driver, step: s.Promote) -> str:
         return current is not None and not current.learner
 
     promote = driver.etcdctl_for(step.leader).promote_learner(joining_member.id)
-    check = build_start_failure_check(driver, step.node, step.waits or driver.etcd_container_name(step.node))
+    check = StartWatch(driver, step.node, step.waits or driver.etcd_container_name(step.node)).raise_if_failed
 
     def request_promotion() -> None:
         try:

@@ -13,14 +13,16 @@ from fleetrecover.apply.instances import (
     link_wal_dir,
     remove_run_instance,
 )
-from fleetrecover.apply.kubelets import hand_to_kubelet, start_dependents
+from fleetrecover.apply.kubelets import hand_to_kubelet, start_dependents, take_turn
 from fleetrecover.apply.waiting import (
     StartWatch,
+    await_starting_servers,
     build_first_healthy_poll,
     poll_with_progress,
     try_trigger_election,
     wait_healthy,
 )
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.cluster.members import quorum
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.language import _, format_text, join_text
@@ -28,6 +30,7 @@ from fleetrecover.remote import WaitTimeout, wait_until
 from fleetrecover.runtime import runtime_name_of
 from fleetrecover.shell import activity, units
 from fleetrecover.shell.base import TIMED_OUT
+from fleetrecover.shell.distributions import await_corruption_check
 from fleetrecover.shell.evidence import probe_tcp_ports
 from fleetrecover.shell.kubernetes import ApiServer, query_api_server
 from fleetrecover.shell.restore import read_restore_progress
@@ -52,7 +55,14 @@ def start_original_etcd(driver: Driver, step: s.StartOriginal) -> str:
     link_wal_dir(driver, step)
     if step.ends_api_servers_on or step.waits_for == "nothing":
         hand_to_kubelet(driver, step)
-    driver.run_action_with_retries(step, step.start_action(driver.runtime_for(step.node)))
+    start = step.start_action(driver.runtime_for(step.node))
+    if step.waits_for == "nothing" and k3s_or_rke2_server_of(driver.survey, driver.survey.node(step.node)):
+        # Every such server has the initial corruption check, so they take turns as in `hand_to_kubelet`.
+        with take_turn(driver.start_turn):
+            driver.run_action_with_retries(step, start)
+            driver.try_run_probe(step.node, await_corruption_check())
+    else:
+        driver.run_action_with_retries(step, start)
     driver.clients.pop(step.node, None)
     if step.candidate is not None:
         try_trigger_election(driver, step, step.candidate)
@@ -124,9 +134,11 @@ def _may_be_loading_data(driver: Driver, step: RestartHung) -> bool:
 
 def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
     """Wait until the started members have elected a leader."""
+    watches = {node: StartWatch(driver, node, driver.etcd_container_name(node)) for node in step.nodes}
+    # Even with a quorum, the final check would fail a server that is still starting, and the run would replace it.
+    await_starting_servers(driver, watches)
     called = step.candidate is not None and try_trigger_election(driver, step, step.candidate)
     serves = build_first_healthy_poll(driver, step.nodes, likely=step.node if called else "")
-    watches = {node: StartWatch(driver, node, driver.etcd_container_name(node)) for node in step.nodes}
     failures: dict[str, WaitTimeout] = {}
 
     def describe_members() -> str:
@@ -164,7 +176,10 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
             describe=describe_members,
         )
     except WaitTimeout as error:
-        raise _build_no_leader_error(driver, step, error, failures) from error
+        causes = failures or {
+            node: watch.build_slow_start_error() for node, watch in watches.items() if watch.is_starting
+        }
+        raise _build_no_leader_error(driver, step, error, causes) from error
     driver.moments.setdefault("writable", driver.clock())
     return _("leader elected (election triggered)") if called else _("leader elected")
 

@@ -1,11 +1,12 @@
 """Wait for an etcd to become healthy, and stop waiting when it has crashed."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance_and_log, format_ssh_command, read_last_log_records
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd.output import LogLevel, LogRecord, extract_log_message
 from fleetrecover.language import _, format_text
@@ -120,10 +121,19 @@ def try_trigger_election(driver: Driver, step: s.Step, candidate: ElectionCandid
 
 def wait_healthy(driver: Driver, node: str, container: str) -> None:
     """Wait until the node's etcd has quorum. If it crashes or times out, the error gives its last known state."""
-    serves, check = build_first_healthy_poll(driver, [node]), build_start_failure_check(driver, node, container)
+    watch = StartWatch(driver, node, container)
+    await_starting_servers(driver, {node: watch})
+    serves = build_first_healthy_poll(driver, [node])
+
+    def is_healthy() -> bool:
+        if serves():
+            return True
+        watch.raise_if_failed()
+        return False
+
     poll_with_progress(
         driver,
-        lambda: serves() or check(),
+        is_healthy,
         what=_("etcd on {node} to answer a linearizable read", node=node),
         timeout=limits.HEALTHY,
         host=node,
@@ -131,6 +141,20 @@ def wait_healthy(driver: Driver, node: str, container: str) -> None:
         longest=limits.POLL_HEALTH,
         describe=lambda: describe_instance_and_log(driver, node, container),
     )
+
+
+def await_starting_servers(driver: Driver, watches: Mapping[str, StartWatch]) -> None:
+    """Wait up to SERVER until each k3s or RKE2 server has failed, or its etcd listens. Only then may HEALTHY begin.
+
+    RKE2 imports its image archives before it starts etcd, which can take minutes. k3s hangs so on a damaged database.
+    """
+    deadline = driver.clock() + limits.SERVER * driver.survey.fleet.ssh.timeout_factor
+    pending = [watch for watch in watches.values() if watch.is_starting]
+    while pending and driver.clock() < deadline:
+        raise_if_impatient()
+        pending = [watch for watch in pending if watch.poll_for_failure() is None and watch.is_starting]
+        if pending:
+            driver.sleep(limits.POLL)
 
 
 class StartWatch:
@@ -145,6 +169,19 @@ class StartWatch:
         self._crashes: set[tuple[LogRecord, ...]] = set()
         self._fatal = ""
         self._exited_at: float | None = None
+        self._awaits_listener = k3s_or_rke2_server_of(driver.survey, driver.survey.node(node)) is not None
+        self._restarts, self._was_restarting = 0, False
+        self._tell_at: float | None = driver.clock() + limits.JUST_STARTED
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether it is a k3s or RKE2 server whose etcd has not listened yet, and whose service does not keep exiting."""
+        return self._awaits_listener and self._restarts < limits.CRASHES
+
+    def raise_if_failed(self) -> None:
+        """Poll once, and raise the error of `poll_for_failure`."""
+        if (failure := self.poll_for_failure()) is not None:
+            raise failure
 
     def poll_for_failure(self) -> WaitTimeout | None:
         """Poll once. Return the error if etcd has exited for good or is crash-looping, or if its host is given up."""
@@ -161,10 +198,35 @@ class StartWatch:
                 return WaitTimeout(node, error.reason, hint=error.hint)
             return None
         self._lost.mark_responding(node)
+        if state is not None and self.is_starting:
+            self._follow_server_start(state)
         cause = driver.kubelets.failed.get(node)
         if cause is not None and (state is None or state.status != "running"):
             return WaitTimeout(node, cause.reason, hint=cause.hint)
         return self._build_exit_error() if self._has_exited(state) else None
+
+    def build_slow_start_error(self) -> WaitTimeout:
+        instance = describe_instance_and_log(self._driver, self._node, self._container)
+        return WaitTimeout(self._node, _("its etcd has never listened: {instance}", instance=instance))
+
+    def _follow_server_start(self, state: InstanceState) -> None:
+        is_restarting = state.status == "restarting"
+        if is_restarting and not self._was_restarting:
+            self._restarts += 1
+        self._was_restarting = is_restarting
+        if not state.is_running:
+            return
+        self._awaits_listener = state.lacks_listener
+        if state.lacks_listener and self._tell_at is not None and self._driver.clock() >= self._tell_at:
+            self._tell_at = None
+            self._driver.events.note(
+                _(
+                    "{node}: {service} is still starting, and has not started etcd yet. Waiting up to {seconds:g} s",
+                    node=self._node,
+                    service=self._container,
+                    seconds=limits.SERVER * self._driver.survey.fleet.ssh.timeout_factor,
+                )
+            )
 
     def _has_exited(self, state: InstanceState | None) -> bool:
         if state is None or not (state.has_exited or state.status == "restarting"):
@@ -194,14 +256,3 @@ class StartWatch:
             _("etcd keeps exiting: {instance}", instance=instance),
             hint=_("fix the cause (`{logs}` shows the log), then run the same command again", logs=logs),
         )
-
-
-def build_start_failure_check(driver: Driver, node: str, container: str) -> Callable[[], None]:
-    """Return a check for each round of a wait. It raises WaitTimeout once that etcd has failed (`build_start_failure_poll`)."""
-    watch = StartWatch(driver, node, container)
-
-    def raise_if_failed() -> None:
-        if (failure := watch.poll_for_failure()) is not None:
-            raise failure
-
-    return raise_if_failed

@@ -32,6 +32,7 @@ class InstanceState:
     id: str
     status: str
     made_by: str | None = None
+    lacks_listener: bool = False  # of a k3s or RKE2 service, which starts its etcd some time after itself
 
     @property
     def is_running(self) -> bool:

@@ -210,7 +210,7 @@ class Systemd(ServiceDefinitions):
 
         def parse(result: Result) -> InstanceState | None:
             found = probe.meaning(result)
-            return None if found is None else InstanceState(found[0], found[1], found[2] or None)
+            return None if found is None else InstanceState(found[0], found[1], found[2] or None, found[3])
 
         return Probe(probe.command, parse)
 

@@ -123,6 +123,16 @@ echo " $?"
     return Probe(Command("server-ready", script, timeout=limits.PEEK + limits.API_REQUEST), parse)
 
 
+def await_corruption_check() -> Probe[None]:
+    """Wait up to INITIAL_CHECK for a server's etcd to open its metrics port, 2381. It does so after that check."""
+    script = sh(t"""tries=0
+until grep -qsE ':094D 0+:0000 0A' /proc/net/tcp /proc/net/tcp6 || [ "$tries" -ge {limits.INITIAL_CHECK * 5} ]; do
+  sleep 0.2; tries=$((tries + 1))
+done
+""")
+    return Probe(Command("server-checked", script, timeout=limits.PEEK + limits.INITIAL_CHECK), lambda result: None)
+
+
 def stream_server_token(server: str) -> Command:
     """Write the cluster's token to standard output, for `write_join_config` on another server."""
     return Command("server-token", sh(t"head -c {MOST_BYTES} {server}/token\n"), timeout=limits.PEEK)

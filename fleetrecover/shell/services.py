@@ -131,17 +131,21 @@ def list_etcd_services(name: str) -> Probe[tuple[str, ...]]:
     return Probe(Command("services", script, timeout=limits.LISTING), parse)
 
 
-def read_service_state(name: str) -> Probe[tuple[str, str, str] | None]:
-    """Read the id, status and creating run (or "") of the named instance, or None if it does not exist."""
+def read_service_state(name: str) -> Probe[tuple[str, str, str, bool] | None]:
+    """Read the id, status and creating run (or "") of the named instance, or None if it does not exist.
+
+    The last value says whether it is a k3s or RKE2 server on whose host no etcd listens.
+    """
     script = sh(t"""{LIBRARY}
 instance=$(instance_named {name})
 [ -n "$instance" ] || exit 0
 printf '%s\\n%s\\n%s\\n' "$instance" "$(instance_status "$instance")" "$(cat "$records/$instance/run" 2>/dev/null)"
+if is_distribution "$instance" && ! has_etcd_listener; then echo no-listener; fi
 """)
 
-    def parse(result: Result) -> tuple[str, str, str] | None:
+    def parse(result: Result) -> tuple[str, str, str, bool] | None:
         lines = [*result.text.split("\n"), "", "", ""]
-        return (lines[0], lines[1], lines[2]) if lines[0] else None
+        return (lines[0], lines[1], lines[2], bool(lines[3])) if lines[0] else None
 
     return Probe(Command("service-state", script, timeout=limits.ENGINE), parse)
 

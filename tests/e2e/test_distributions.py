@@ -1,11 +1,13 @@
 """k3s and RKE2, whose etcd is their own, as stand-ins around a real one (`fleetrecover/lab/rancher.py`)."""
 
 import json
+import signal
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from fleetrecover import limits
 from fleetrecover.lab import Lab, systemd
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import UNITS
@@ -282,6 +284,28 @@ def test_a_kubelet_that_exits_under_rke2_is_quoted_from_its_log(newcomer) -> Non
         " systemctl start --no-block rke2-server",
     )
     assert "kubelet cannot start etcd: unknown field maxPod" in operator.begin().headline
+
+
+@pytest.mark.slow
+def test_a_server_that_imports_images_for_minutes_is_waited_for(fleet: Fleet) -> None:
+    """The other two have a quorum long before. Ctrl-C ends the wait, and the same command resumes it."""
+    lab, tool = fleet(3, "3.5.30", runtime="rke2")
+    acknowledged, _, (slow, _) = lose_two(lab, "rke2", start=False)
+    lab.shell(slow, "sed -i 's/^# as the kubelet does/sleep 130\\n&/' /usr/local/bin/rke2")
+    running = tool.start("recover", "--yes", lab.name)
+    assert running.stderr is not None
+    assert any(f"{slow}: rke2-server is still starting" in line for line in running.stderr)
+    main = "systemctl show -p MainPID rke2-server"
+    started = lab.shell(slow, main)
+    running.send_signal(signal.SIGINT)
+    running.communicate(timeout=limits.HEALTHY)
+    assert lab.shell(slow, "pgrep -x etcd || true") == ""
+
+    done = tool.recover(lab.name, timeout=600).document
+
+    assert done["outcome"] == "recovered"
+    assert lab.shell(slow, main) == started
+    assert_whole(lab, tool, acknowledged)
 
 
 def replace_server(lab: Lab, name: str, config: str, program: str) -> None:

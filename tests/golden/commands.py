@@ -562,6 +562,7 @@ def _wal_dir() -> Iterator[Made]:
 def _distributions() -> Iterator[Made]:
     yield "configuration", distributions.read_server_config(SHELL_ODD)
     yield "server_files", distributions.probe_server_files(SHELL_ODD)
+    yield "server_checked", distributions.await_corruption_check()
     yield "readiness", distributions.probe_server_readiness("k3s", SHELL_ODD, 6443)
     yield "send_token", distributions.stream_server_token(SHELL_ODD)
     yield "begin_join", distributions.write_join_config(SHELL_ODD, "https://10.0.0.1:6443", "k3s.service")

@@ -65,12 +65,13 @@ def test_the_service_listing_includes_the_first_service() -> None:
 @pytest.mark.parametrize(
     ("said", "state"),
     [
-        ("e.service\nrunning\nr1\n", ("e.service", "running", "r1")),
-        ("e.service\n\n\n", ("e.service", "", "")),
+        ("e.service\nrunning\nr1\n", ("e.service", "running", "r1", False)),
+        ("k3s.service\nrunning\n\nno-listener\n", ("k3s.service", "running", "", True)),
+        ("e.service\n\n\n", ("e.service", "", "", False)),
         ("", None),
     ],
 )
-def test_a_service_is_parsed_with_or_without_its_status(said: str, state: tuple[str, str, str] | None) -> None:
+def test_a_service_is_parsed_with_or_without_its_status(said: str, state: tuple[str, str, str, bool] | None) -> None:
     assert meant(services.read_service_state("etcd"), said) == state
 
 

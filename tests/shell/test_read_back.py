@@ -18,8 +18,14 @@ def test_the_state_of_a_service_is_parsed_by_name() -> None:
         "etcd.service+7",
         "running",
         "r1",
+        False,
     )
-    assert read(services.read_service_state("etcd"), "etcd.service+7\nexited") == ("etcd.service+7", "exited", "")
+    assert read(services.read_service_state("etcd"), "etcd.service+7\nexited") == (
+        "etcd.service+7",
+        "exited",
+        "",
+        False,
+    )
     assert read(services.read_service_state("etcd"), "") is None
 
 

@@ -16,8 +16,7 @@ describe_unit() {
     echo "program=$program"
     echo "architecture=$(uname -m)"
     command -v etcdctl >/dev/null 2>&1 || [ -x /usr/local/bin/etcdctl ] || echo etcdctl=no
-    # proc(5): no socket listens on port 2379 or 2380
-    grep -qsE ':094[BC] 0+:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo listens=no
+    has_etcd_listener || echo listens=no
     printf 'addresses='
     ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
   elif [ "${pid:-0}" != 0 ]; then

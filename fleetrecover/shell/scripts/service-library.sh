@@ -28,6 +28,8 @@ leftover_pids() {
     fi
   done
 }
+# Succeeds if a socket listens on port 2379 or 2380 (proc(5)).
+has_etcd_listener() { grep -qsE ':094[BC] 0+:0000 0A' /proc/net/tcp /proc/net/tcp6; }
 is_running() {
   pid=$(unit_property "${1%%+*}" MainPID)
   if [ "${pid:-0}" = 0 ]; then [ -n "$(leftover_pids "$1")" ]; return; fi
