@@ -7,6 +7,7 @@ datastore". Without those files it restores them from the datastore, which it de
 """
 
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.members import host_of_url
 from fleetrecover.cluster.replica import have_diverged
 from fleetrecover.cluster.versions import data_version_of_node, image_version, oldest_running_version
 from fleetrecover.facts import Datastore, NodeFacts, PodSetup, Server, Survey
@@ -28,10 +29,15 @@ def server_directory(survey: Survey, node: NodeFacts) -> str:
 
 def datastore_without_etcd(survey: Survey, node: NodeFacts) -> Datastore | None:
     """Return what a server uses in place of etcd; None unless it was seen to have no etcd data, and to run no etcd."""
-    server, data = k3s_or_rke2_server_of(survey, node), node.data
-    if server is None or data is None or node.is_healthy:
+    server = k3s_or_rke2_server_of(survey, node)
+    if server is None or node.is_healthy or not _was_seen_without_data(node):
         return None
-    return None if data.has_member or data.forbidden or data.absent is not None else server.datastore
+    return server.datastore
+
+
+def _was_seen_without_data(node: NodeFacts) -> bool:
+    data = node.data
+    return data is not None and not data.has_member and not data.forbidden and data.absent is None
 
 
 def describe_missing_etcd(host: str, datastore: Datastore) -> str:
@@ -77,6 +83,21 @@ def missing_token_advice(survey: Survey, node: NodeFacts, survivor: NodeFacts) -
         program=program,
         directory=own.directory,
     )
+
+
+def join_url_of(survey: Survey, node: NodeFacts) -> str:
+    """Return the `server:` setting with which another server joins through this one."""
+    own = own_container(survey, node)
+    assert own is not None and own.server is not None
+    address = next(map(host_of_url, own.peer_urls), node.host.address)
+    return f"https://{f'[{address}]' if ':' in address else address}:{own.server.join_port}"
+
+
+def needs_server_install(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether a host among k3s or RKE2 servers was replaced or reinstalled: it has neither the service nor data."""
+    if not node.is_accessible or node.containers or node.unidentified:
+        return False
+    return _was_seen_without_data(node) and any(k3s_or_rke2_server_of(survey, each) for each in survey.nodes)
 
 
 def is_stacked_control_plane(survey: Survey) -> bool:

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.declared_dead import live_members_outside_inventory
-from fleetrecover.cluster.distributions import needs_kubeadm_join
+from fleetrecover.cluster.distributions import needs_kubeadm_join, needs_server_install
 from fleetrecover.cluster.instances import (
     choose_template_node,
     configured_instance_name,
@@ -42,7 +42,7 @@ RESTORE_FILE_OR_URL = _(
 
 def missing_instance_advice(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
     """Return the advice for a node without an etcd instance. `needed` means that the recovery waits for one."""
-    if needs_kubeadm_join(survey, node):
+    if needs_kubeadm_join(survey, node) or needs_server_install(survey, node):
         return ""  # its own finding has the advice
     name = configured_instance_name(survey.fleet, node)
     advice = (

@@ -1,16 +1,21 @@
-"""How RKE, Rancher and kubeadm bring a host back. Only they make it a Kubernetes node: `recover` adds etcd alone."""
+"""How RKE, Rancher, kubeadm, k3s and RKE2 bring a host back. Only they make it a Kubernetes node: `recover` adds etcd alone."""
 
 import posixpath
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from fleetrecover.cluster.distributions import needs_kubeadm_join
+from fleetrecover.cluster.distributions import (
+    join_url_of,
+    k3s_or_rke2_server_of,
+    needs_kubeadm_join,
+    needs_server_install,
+)
 from fleetrecover.cluster.histories import best_node_ahead_of_cluster
 from fleetrecover.cluster.instances import own_container, own_instance_name
 from fleetrecover.cluster.members import choose_peer_address, live_members
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice
+from fleetrecover.diagnosis.suggestions import OnHost, render_advice, then_recover
 from fleetrecover.facts import NodeFacts, PodSetup, Survey
 from fleetrecover.language import N_, _, format_text, join_text, ngettext
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
@@ -180,6 +185,38 @@ def unfinished_restore_advice(survey: Survey) -> str:
         "which would replace this data.",
         container=_RKE_RESTORE,
         hosts=", ".join(hosts),
+    )
+
+
+# --- k3s and RKE2 ---
+
+_NOT_INSTALLED = FindingType(
+    "server-install",
+    Severity.ERROR,
+    N_("{node} has neither {program} nor etcd's data"),
+    then_recover(
+        N_(
+            'on {node}, put "server: {url}" and "token: TOKEN" into {config}. TOKEN is in {directory}/token on '
+            "{contact}. Install the others' version of {program} on {node}, and enable its service"
+        )
+    ),
+    waits=True,
+)
+
+
+def server_install_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Give a replaced server its steps. Without `server:` it would found another cluster."""
+    if not needs_server_install(survey, node):
+        return
+    servers = [(each, server) for each in survey.nodes if (server := k3s_or_rke2_server_of(survey, each))]
+    contact, server = max(servers, key=lambda pair: (pair[0].is_healthy, pair[0].has_member_data))
+    yield _NOT_INSTALLED.build_finding(
+        node.name,
+        program=server.program,
+        url=join_url_of(survey, contact),
+        config=server.config,
+        directory=server.directory,
+        contact=contact.name,
     )
 
 

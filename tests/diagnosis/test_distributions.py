@@ -21,6 +21,7 @@ from fleetrecover.steps import InstallSeed
 from fleetrecover.survey.binaries import read_binaries
 from tests.planning.builders import (
     RESEED_OPTIONS,
+    degraded_fleet,
     plan_context,
     stopped_survey,
     with_container,
@@ -100,14 +101,28 @@ def test_every_server_needs_room_for_two_copies():
 
 
 def test_a_host_on_which_the_server_was_uninstalled_cannot_be_added():
-    survey = with_node(servers(), "n4", containers=())
+    survey = with_node(servers(), "n2", containers=())
     assert any(
-        "install k3s again" in each.advice for each in diagnose(survey, RESEED_OPTIONS).findings if each.node == "n4"
+        "install k3s again" in each.advice for each in diagnose(survey, RESEED_OPTIONS).findings if each.node == "n2"
     )
     assert (
-        why_cannot_be_added(plan_context(survey), survey.node("n4"), survey.node("n1"))
+        why_cannot_be_added(plan_context(survey), survey.node("n2"), survey.node("n1"))
         == "k3s has to be installed there first"
     )
+
+
+@pytest.mark.parametrize("is_member", [True, False])
+def test_a_replaced_server_gets_its_steps_and_no_promise_of_a_repair(is_member):
+    survey = degraded_fleet(3, 1).survey()
+    for name in ("n1", "n2"):
+        server = Server("rke2", DIRECTORY, "ours", "disk", "/etc/rancher/rke2/config.yaml", join_port=9345)
+        members = survey.node(name).members[: 3 if is_member else 2]
+        survey = with_node(with_container(survey, name, server=server), name, members=members)
+    found = diagnose(with_node(survey, "n3", containers=()), RecoverOptions())
+    [advice] = [each.advice for each in found.findings if each.advice and each.node == "n3"]
+    assert '"server: https://10.0.0.1:9345" and "token: TOKEN" into /etc/rancher/rke2/config.yaml' in advice
+    assert f"{DIRECTORY}/token on n1" in advice
+    assert advice.endswith("then run `fleetrecover recover`")
 
 
 def test_a_server_with_data_that_exits_for_its_join_address_is_told_to_drop_it():

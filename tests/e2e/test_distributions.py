@@ -1,6 +1,7 @@
 """k3s and RKE2, whose etcd is their own, as stand-ins around a real one (`fleetrecover/lab/rancher.py`)."""
 
 import json
+import re
 import signal
 from dataclasses import replace
 from pathlib import Path
@@ -306,6 +307,32 @@ def test_a_server_that_imports_images_for_minutes_is_waited_for(fleet: Fleet) ->
     assert done["outcome"] == "recovered"
     assert lab.shell(slow, main) == started
     assert_whole(lab, tool, acknowledged)
+
+
+@pytest.mark.slow
+def test_a_replaced_server_joins_by_the_printed_steps(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.5.30", runtime="k3s")
+    written = lab.client().fill("/before/", 50)
+    unit = "/etc/systemd/system/k3s.service"
+    lab.shell(
+        "etcd3", f"systemctl disable --now k3s; mv {unit} /root/; systemctl daemon-reload; rm -r {SERVER} {CONFIG}"
+    )
+    for words in (("diagnose",), ("recover", "--yes", lab.name)):
+        done = tool.run(*words)
+        screen = " ".join((done.out + done.err).split())
+        print(done.out, done.err)
+        assert done.code == 10
+        assert "fixes this too" not in screen
+        assert TOKEN not in screen
+        steps = re.search(r'put "(server: \S+)" and "token: TOKEN" into (\S+)\. TOKEN is in (\S+) on (\w+)', screen)
+        assert steps is not None
+    line, config, token_file, contact = steps.groups()
+    lab.write("etcd3", config, f"{line}\ntoken: {lab.shell(contact, f'cat {token_file}')}".encode())
+    lab.shell("etcd3", f"mv /root/k3s.service {unit}; systemctl daemon-reload; systemctl enable --now --no-block k3s")
+
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+
+    assert_ready(lab, tool, written)
 
 
 def replace_server(lab: Lab, name: str, config: str, program: str) -> None:

@@ -9,7 +9,7 @@ from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_blocked_by_full_disk
 from fleetrecover.cluster.symptoms import DEFAULT_QUOTA, NOSPACE, has_lost_address
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild_findings
+from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild_findings, server_install_findings
 from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, tls_file_findings
 from fleetrecover.diagnosis.rules.disks import backup_obstacle_findings
@@ -189,6 +189,7 @@ def _unusable_host_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
         )
     yield from unconfigured_etcd_findings(survey, node)
     yield from disabled_etcd_findings(survey, node)
+    yield from server_install_findings(survey, node)
     if node.is_accessible:  # otherwise `connection_and_runtime_findings` has reported it
         yield from broken_launcher_findings(survey, node)
 

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from fleetrecover.cluster.authentication import describe_missing_root_role, has_etcd_denied_access
+from fleetrecover.cluster.distributions import needs_server_install
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import reported_leader_ids, unhealthy_nodes_with_leader
 from fleetrecover.cluster.members import ClusterMember, is_learner_with_leader
@@ -205,6 +206,7 @@ MEMBER_DISPLACED = MEMBER_GONE.with_wording(
 
 _BEYOND_REPAIR = MEMBER_UNHEALTHY.with_wording(MEMBER_UNHEALTHY.message, "", waits=True)
 """Another finding names the cause, and has the advice."""
+_NOT_ADDABLE = HOST_NOT_MEMBER.with_wording(HOST_NOT_MEMBER.message, "", waits=True)
 
 STILL_LEARNER = FindingType(
     "learner", Severity.WARNING, N_("{member} is still a learner"), REPAIR_ADVICE, needs_repair=True
@@ -232,17 +234,18 @@ def membership_findings(
         elif not member.name:
             found.append(MEMBER_UNSTARTED.build_finding(member.host, member=member.label))
         elif member.host not in healthy and not is_learner_with_leader(survey.node(member.host), member):
-            declared = _BEYOND_REPAIR if has_fault_outlasting_recovery(survey.node(member.host)) else MEMBER_UNHEALTHY
+            node = survey.node(member.host)
+            is_beyond_repair = has_fault_outlasting_recovery(node) or needs_server_install(survey, node)
+            declared = _BEYOND_REPAIR if is_beyond_repair else MEMBER_UNHEALTHY
             found.append(declared.build_finding(member.host, member=member.label_with_noun))
         elif member.learner:
             found.append(STILL_LEARNER.build_finding(member.host, member=member.label))
     found += [misplaced_member_finding(survey, one) for one in find_misplaced_members(survey, known)]
     for node in survey.nodes if known else ():
         if node.name not in member_hosts and node.name not in options.dead:
+            declared = _NOT_ADDABLE if needs_server_install(survey, node) else HOST_NOT_MEMBER
             found.append(
-                HOST_NOT_MEMBER.build_finding(node.name)
-                if node.is_accessible
-                else unreachable_host_finding(survey, node)
+                declared.build_finding(node.name) if node.is_accessible else unreachable_host_finding(survey, node)
             )
     return found + _alarm_findings(survey, known)
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from fleetrecover.cluster.declared_dead import disconnected_members_outside_inventory
 from fleetrecover.cluster.distributions import (
+    join_url_of,
     k3s_or_rke2_server_of,
     needs_kubeadm_join,
     server_directory_with_foreign_ca,
@@ -21,7 +22,6 @@ from fleetrecover.cluster.instances import (
 from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.members import (
     ClusterMember,
-    host_of_url,
     is_learner_with_leader,
     member_id_of,
     quorum,
@@ -519,13 +519,12 @@ def _rejoin_k3s_server_stage(ctx: PlanContext, node: NodeFacts, contact: NodeFac
     own, theirs = own_container(ctx.survey, node), own_container(ctx.survey, contact)
     if own is None or own.server is None or theirs is None or theirs.server is None:
         return None
-    address = next(map(host_of_url, theirs.peer_urls), contact.host.address)
     ctx.switched_over.add(node.name)
     step = Rejoin(
         *ctx.step_location(node),
         leader=contact.name,
         leader_directory=theirs.server.directory,
-        url=f"https://{f'[{address}]' if ':' in address else address}:{theirs.server.join_port}",
+        url=join_url_of(ctx.survey, contact),
         config=own.server.config,
         service_id=own.id,
         name=ctx.instance_name(node),
