@@ -454,6 +454,7 @@ class RunDir:
     bumped: bool = False  # the source of a reseed, with its revision raised
     _: KW_ONLY
     began_stopping: bool = False  # it has reached the stage that stops etcd and its dependents
+    server_files: bool = False  # it has the certificates of the cluster that a k3s or RKE2 server had founded
     elsewhere_free: int | None = None  # bytes, while the original is in the work directory
     elsewhere_original: int = 0  # the bytes of that original
     reopened: bool = False  # it is finished, and `undoing` has overridden that

@@ -68,12 +68,12 @@ def server_directory_with_foreign_ca(survey: Survey, node: NodeFacts, survivor: 
     return "" if member and not have_diverged(node, survivor) else own.directory
 
 
-def missing_token_advice(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:
-    """Why the server could not decrypt the survivor's data, and what to do about it; empty if it has a token."""
+def missing_token_advice(survey: Survey, node: NodeFacts, *, is_refounded: bool) -> str:
+    """Why the server could not decrypt the recovered data, and what to do about it; empty if it has a token."""
     own = k3s_or_rke2_server_of(survey, node)
     if own is None or own.token_source == "settings":
         return ""
-    if own.token_source == "disk" and not server_directory_with_foreign_ca(survey, node, survivor):
+    if own.token_source == "disk" and not is_refounded:
         return ""
     program = own.program
     return _(

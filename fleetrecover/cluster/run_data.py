@@ -75,7 +75,7 @@ def has_fixed_survivor(run_dir: RunDir) -> bool:
 def has_data_for_undo_to_move(node: NodeFacts, run_dir: RunDir) -> bool:
     """Return whether an undo still has data to move on the node."""
     has_member = node.has_member_data
-    return run_dir.original or run_dir.parted or (run_dir.no_data and has_member)
+    return run_dir.original or run_dir.parted or run_dir.server_files or (run_dir.no_data and has_member)
 
 
 def has_run_changed_member(node: NodeFacts, run_dir: RunDir) -> bool:

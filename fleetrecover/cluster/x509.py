@@ -17,6 +17,13 @@ def is_ca_certificate(pem: bytes) -> bool:
         return cert.issuer == cert.subject
 
 
+def creation_time_of_ca(pem: bytes) -> float:
+    """Return the Unix time at which k3s or RKE2 made a CA. They put it into the name, and may backdate the validity."""
+    cert, __ = load_certificates(pem)[0]
+    named = re.search(r"@(\d{10})\b", cert.subject.rfc4514_string())
+    return float(named[1]) if named else cert.not_valid_before_utc.timestamp()
+
+
 def load_certificates(pem: bytes) -> list[tuple[x509.Certificate, bool]]:
     """Return each certificate of a file, and whether it was loaded unchanged. Raises ValueError if there is none.
 

@@ -49,7 +49,7 @@ case "$*" in
   server*--cluster-reset-restore-path=*)
     file=$(echo "$*" | sed 's/.*--cluster-reset-restore-path=\([^ ]*\).*/\1/') name=$(cat "$db/etcd/name")
     case $file in *.zip) entry=$(unzip -Z1 "$file"); unzip -p "$file" >"$entry"; file=$entry ;; esac
-    mv "$db/etcd" "$db/etcd-old-$(date +%s)"
+    mv "$db/etcd" "$db/etcd-old-$(date +%s)"; mv "$server/tls" "$server/tls-$(date +%s)"
     utl snapshot restore "$file" --data-dir="$db/etcd" --name="$name" --initial-cluster="$name=https://@ADDRESS@:2380" \
       --initial-advertise-peer-urls=https://@ADDRESS@:2380
     printf %s "$name" >"$db/etcd/name"

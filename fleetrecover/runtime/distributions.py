@@ -48,7 +48,9 @@ def read_distribution_server(
         posixpath.join("/", found["data-dir"] or f"var/lib/rancher/{distribution}", "server")
     )
     files = read(distributions.probe_server_files(directory))
-    token = "settings" if found["token"] or found["token-file"] else "disk" if files.token else "nowhere"
+    # `server/token` is replaced when the server founds another cluster, and is moved with that cluster's files.
+    has_token_file = found["token-file"] and not posixpath.normpath(found["token-file"]).startswith(f"{directory}/")
+    token = "settings" if found["token"] or has_token_file else "disk" if files.token else "nowhere"
     port = int(found["https-listen-port"]) if re.fullmatch(r"[0-9]{1,5}", found["https-listen-port"]) else 6443
     return Server(
         distribution,

@@ -275,6 +275,12 @@ def _copy_and_change_address(path: str, copy: str, old: str, new: str) -> str:
     return _chain_commands(join(("cp", "-pn", path, copy)), join(("sed", "-i", f"s,//{old}:,//{new}:,g", path)))
 
 
+def restore_server_snapshot(program: str, unit: str, data_dir: str, snapshot: str) -> str:
+    """Restore a snapshot with k3s or RKE2 itself, which also replaces the server's certificates."""
+    reset = (program, "server", f"--data-dir={data_dir}", "--cluster-reset", f"--cluster-reset-restore-path={snapshot}")
+    return _chain_commands(join(("systemctl", "stop", unit)), join(reset), start_unit(unit))
+
+
 def kubeadm_prepare_join() -> str:
     """Have kubeadm upload the control plane's certificates, and print their key and a join command with a new token."""
     # Without a configuration, this phase looks up the latest release, and fails on a host without a default route.

@@ -18,6 +18,8 @@ from fleetrecover.shell.units import SETTINGS
 
 ETCD = "db/etcd"
 """etcd's data directory, relative to the directory `server`."""
+AUTHORITY = "tls/etcd/server-ca.crt"
+"""etcd's CA, relative to the same directory."""
 MOST_BYTES, MOST_FILES = 65_536, 32
 BOOTSTRAP = sh(t"token cred tls")
 """What a server generates when it bootstraps a cluster. `tls` is removed last: a rerun recognizes such a server by its CA."""
@@ -89,7 +91,7 @@ def probe_server_files(server: str) -> Probe[ServerFiles]:
 [ ! -s "$s/{ETCD}/config" ] || echo config
 [ ! -s "$s/token" ] || echo token
 [ ! -s "$s/db/state.db" ] || echo sqlite
-[ ! -s "$s/tls/etcd/server-ca.crt" ] || echo "ca=$(sha256sum <"$s/tls/etcd/server-ca.crt" | cut -c 1-64)"
+[ ! -s "$s/{AUTHORITY}" ] || echo "ca=$(sha256sum <"$s/{AUTHORITY}" | cut -c 1-64)"
 """)
 
     def parse(result: Result) -> ServerFiles:

@@ -367,6 +367,7 @@ def _parse_run_dir(found: Mapping[str, Any]) -> RunDir:
         names={c["Id"]: str(c.get("Name", "")).lstrip("/") for c in before},
         no_data="no-data" in parts,
         parted="parted" in parts,
+        server_files="server-files" in parts,
         began_stopping="stopped" in parts,
         discarded=tuple(found["discarded"]),
         withdrawn=tuple(found["withdrawn"]),

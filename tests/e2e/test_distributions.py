@@ -14,6 +14,7 @@ from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.rancher import INNER, TOKEN
 from fleetrecover.lab.system import wait_until
+from tests.e2e.advice import type_line
 from tests.e2e.builders import as_installed, data, init, release, with_binaries
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
@@ -21,6 +22,7 @@ from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole, lose_two_at_rest, power_cut
 from tests.e2e.tool import Tool, query_leader, tree_hash
 from tests.harness.faulty import Point
+from tests.terminal import commands_in
 
 pytestmark = [
     pytest.mark.lab,
@@ -333,6 +335,66 @@ def test_a_replaced_server_joins_by_the_printed_steps(fleet: Fleet) -> None:
     assert tool.recover(lab.name).document["outcome"] == "recovered"
 
     assert_ready(lab, tool, written)
+
+
+def server_files(lab: Lab) -> str:
+    return lab.shell("etcd1", f"cd {SERVER}; sha256sum token cred/passwd tls/etcd/server-ca.crt")
+
+
+def refound(lab: Lab, config: str) -> None:
+    """Give the only server a new disk and these settings. It founds an empty cluster."""
+    lab.shell("etcd1", f"systemctl stop k3s; rm -r {SERVER}; echo '{config}' >{CONFIG}; systemctl start k3s")
+
+
+@pytest.mark.slow
+def test_a_restore_replaces_the_files_of_a_refounded_server_and_its_undo_puts_them_back(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.5.30", runtime="k3s")
+    written = lab.client().fill("/before/", 50)
+    lab.shell("etcd1", f"{ETCDCTL} snapshot save /root/nightly.db")
+    restore = ("snapshot", "restore", "etcd1:/root/nightly.db", "--replace-living")
+    refound(lab, "cluster-init: true")
+    foreign = server_files(lab)
+    refused = tool.run(*restore, "--yes", lab.name)
+    assert refused.code == 20, refused.err
+    assert "does not have this cluster's token" in " ".join(refused.err.split())
+    assert lab.shell("etcd1", f"ls {SERVER}/db") == "etcd\n"
+    lab.write("etcd1", CONFIG, f"token: {TOKEN}\n".encode())
+    killed(lab, Point("KeepServerFiles", "etcd1", "keep-server-files"), *restore)
+
+    restored = tool.run(*restore, "--yes", lab.name, "--json")
+
+    assert restored.code == 0, restored.err
+    assert_ready(lab, tool, written)
+    undo = ("undo", restored.document["run"], "--yes", lab.name)
+    [line] = commands_in(tool.run(*undo).err)
+    assert line.endswith("--keep-revision")
+    undone = tool.run(*undo, "--keep-revision")
+    assert undone.code == 0, undone.err
+    assert server_files(lab) == foreign
+    assert lab.shell("etcd1", f"{ETCDCTL} get --print-value-only /bootstrap/refounded") == "certificates\n"
+
+
+@pytest.mark.slow
+def test_a_restore_moves_no_file_of_a_server_that_is_not_shown_to_be_refounded(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.5.30", runtime="k3s")
+    written = lab.client().fill("/before/", 50)
+    lab.shell("etcd1", f"{ETCDCTL} snapshot save /root/nightly.db; : >{CONFIG}")
+    restore = ("snapshot", "restore", "etcd1:/root/nightly.db", "--replace-living", "--yes", lab.name)
+    unchanged = tool.run(*restore)
+    assert unchanged.code == 0, unchanged.err
+    assert lab.shell("etcd1", f"find {SERVER}/db -name 'server-files*'") == ""
+    assert_ready(lab, tool, written)
+    refound(lab, f"token: {TOKEN}")
+    lab.shell("etcd1", "touch /root/nightly.db")  # as a copy does
+    foreign = server_files(lab)
+
+    refused = tool.run(*restore)
+
+    assert refused.code == 20, refused.err
+    assert server_files(lab) == foreign
+    [line] = [each for each in commands_in(refused.err) if "--cluster-reset-restore-path=/root/nightly.db" in each]
+    assert type_line(line).code == 0
+    assert lab.client().verify(written, "etcd1").is_intact
 
 
 def replace_server(lab: Lab, name: str, config: str, program: str) -> None:

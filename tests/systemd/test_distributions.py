@@ -135,6 +135,11 @@ def test_the_source_of_a_servers_token_is_found(tmp_path, files, line, source):
     assert server(tmp_path, files, f"-d {tmp_path}/k3s", line).server.token_source == source
 
 
+def test_a_token_file_among_the_servers_own_files_is_only_on_disk(tmp_path):
+    flags = f"-d {tmp_path}/k3s --token-file {tmp_path}/k3s/server/token"
+    assert server(tmp_path, {"server/token": "K10x"}, flags).server.token_source == "disk"
+
+
 @pytest.mark.parametrize(
     ("files", "flags", "line", "datastore"),
     [

@@ -13,6 +13,7 @@ from fleetrecover.apply.distributions import predict_restore_tools
 from fleetrecover.cluster.authentication import describe_missing_root_role
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments
+from fleetrecover.cluster.distributions import server_directory
 from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.cluster.interrupted import resolve_open_undos
 from fleetrecover.cluster.members import ClusterMember
@@ -57,8 +58,10 @@ from fleetrecover.planning.restore.preflight import build_missing_etcdutl_error,
 from fleetrecover.records.journal import read_highest_journaled_revision
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of, uses_systemd_unit
+from fleetrecover.shell.distributions import AUTHORITY
 from fleetrecover.shell.kubernetes import EncryptionKeys, read_encryption_key_names
 from fleetrecover.shell.paths import DEFAULT_DATA
+from fleetrecover.shell.probes import read_file_head
 from fleetrecover.shell.restore import RestoreState, RestoreTool, read_restore_progress
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.copies import SnapshotRow, SnapshotState
@@ -83,6 +86,7 @@ from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch_directory
+lazy from fleetrecover.cluster.x509 import creation_time_of_ca
 
 _RKE_RESTORES_AGAIN = _(
     "this brings back only etcd. RKE knows none of these addresses, so it must restore the snapshot again before "
@@ -241,6 +245,7 @@ class RestorePlanner:
             require_files_and_images(survey, self.env.transport, inputs.definitions, supplied=supplied)
         self.require_etcd_auth_access(survey, inputs)
         inputs = self.collect_encryption_keys(survey, self.collect_restore_tools(survey, inputs))
+        inputs = replace(inputs, ca_times=self.read_server_ca_times(survey))
         tool = f"fleetrecover {__version__}"
         plan = r.make_restore_plan(survey, inputs, run=run, token=token, started=utc_now_iso(), tool=tool)
         if self.later_writes is None and self.file is not None:
@@ -291,6 +296,19 @@ class RestorePlanner:
             zip_keys=frozenset(k for k in inputs.chosen.encrypted if has_encryption_key(state, k.partition(":")[2])),
             accept_missing_keys=self.options.accept_missing_keys,
         )
+
+    def read_server_ca_times(self, survey: Survey) -> dict[str, float]:
+        """Return when the CA of each k3s or RKE2 server was made. One that cannot be read or parsed is left out."""
+
+        def read_ca_time(host: Any) -> float | None:
+            path = f"{server_directory(survey, survey.node(host.name))}/{AUTHORITY}"
+            try:
+                return creation_time_of_ca(NodeReader(host, self.env.transport).read(read_file_head(path)))
+            except FormatError, ValueError:
+                return None
+
+        hosts = [node.host for node in survey.nodes if server_directory(survey, node)]
+        return {name: time for name, time in probe_hosts(hosts, read_ca_time).items() if isinstance(time, float)}
 
     def require_etcd_auth_access(self, survey: Survey, inputs: RestoreInputs) -> None:
         """Raise Refused if the snapshot has authentication enabled and we could not verify the restored cluster."""

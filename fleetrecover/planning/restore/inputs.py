@@ -95,6 +95,8 @@ class RestoreInputs:
     """Why the snapshot cannot be restored with a host's image, by host."""
     withdrawn_note: Mapping[str, Any] = field(default_factory=dict)
     """The record of an open restore that has stopped no member, and that this one replaces."""
+    ca_times: Mapping[str, float] = field(default_factory=dict)
+    """The Unix time at which each k3s or RKE2 server's CA was made, if it could be read."""
 
     @property
     def inherits_snapshot(self) -> bool:
@@ -198,6 +200,7 @@ class RestoreJob:
     inputs: RestoreInputs
     token: str
     note: Mapping[str, Any] | None
+    refounded: tuple[str, ...] = ()  # the k3s or RKE2 servers whose certificates and token are another cluster's
 
     def restore_state_of(self, node: NodeFacts) -> RestoreState:
         """Return how far the restore has come on a node."""

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from fleetrecover.cluster.distributions import missing_token_advice
 from fleetrecover.cluster.instances import derive_member_definition, instance_noun_for, own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import trusts_other_ca
@@ -83,7 +84,11 @@ def _host_preference_key(ctx: PlanContext, node: NodeFacts, nodes: Sequence[Node
 def _require_ready_for_restore(ctx: PlanContext, job: RestoreJob, node: NodeFacts, peer: NodeFacts | None) -> None:
     """Raise Refused or Unsupported unless the snapshot can be restored and started on the node."""
     state = job.restore_state_of(node)
-    if state.is_installed or state.is_staged:
+    if state.is_installed:
+        return
+    if token_advice := missing_token_advice(ctx.survey, node, is_refounded=node.name in job.refounded):
+        raise Refused.with_nothing_changed(token_advice)
+    if state.is_staged:
         return
     if (found := first_host_obstacle_finding(ctx.survey, node, peer)) is not None:
         raise Refused.with_nothing_changed(found.message, hint=found.next_steps)
@@ -257,6 +262,7 @@ def build_restore_record(
         "agreed": do_all_members_agree(ctx.survey, job.inputs),
         "hashes": list_member_hashes(ctx.survey),
         **({"patched": True} if _needs_bump_by_patch(job, targets) else {}),
+        **({"refounded": list(job.refounded)} if job.refounded else {}),
         "cluster": [[name, list(urls)] for name, urls in cluster],
         "hosts": [node.name for node in targets],
     }

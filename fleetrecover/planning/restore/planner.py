@@ -41,6 +41,7 @@ from fleetrecover.planning.restore.preflight import (
     require_compatible_snapshot,
     require_old_cluster_down,
 )
+from fleetrecover.planning.restore.servers import find_refounded_servers
 from fleetrecover.planning.restore.stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
 from fleetrecover.shell.restore import RestoreState
@@ -103,7 +104,9 @@ def make_restore_plan(
         members=inputs.members,
     )
     ctx.notes.extend(check_encryption_keys(inputs))
-    job = RestoreJob(inputs, str(note["token"]) if note else token, note)
+    # A resumed restore has moved what showed it, and its copy of the snapshot has a new time.
+    refounded = tuple(note.get("refounded", ())) if note else find_refounded_servers(survey, inputs)
+    job = RestoreJob(inputs, str(note["token"]) if note else token, note, refounded)
     plan = build_restore_plan(ctx, job, resumed=ours is not None)
     plan = replace(plan, has_moved_data=has_restore_moved_data(inputs))
     check_restore_invariants(survey.fleet, plan)

@@ -4,6 +4,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from fleetrecover.cluster.distributions import server_directory
 from fleetrecover.cluster.instances import (
     container_with_proper_name,
     instance_noun_for,
@@ -45,6 +46,7 @@ from fleetrecover.shell.packed import PackedDatabase
 from fleetrecover.shell.restore import RestoredIdentity
 from fleetrecover.steps import (
     AwaitQuorum,
+    BackUpServerFiles,
     BeginStop,
     CheckFiles,
     EnsureImage,
@@ -411,6 +413,15 @@ def _swap_in_restored_data_steps(ctx: PlanContext, job: RestoreJob, node: NodeFa
     steps: list[Step] = []
     if node.has_member_data:
         steps.append(plan_backup(ctx, node))
+    if node.name in job.refounded:
+        steps.append(BackUpServerFiles(*ctx.step_location(node), server=server_directory(ctx.survey, node)))
+        ctx.notes.append(
+            _(
+                "{node} has founded another cluster, so its server/tls, cred and token are backed up and replaced. The "
+                "token in its settings must be that of the snapshot's cluster",
+                node=node.name,
+            )
+        )
     label = next((each.data.label for each in ctx.survey.nodes if each.has_member_data and each.data is not None), "")
     return [*steps, InstallRestored(*ctx.step_location(node), label=label)]
 

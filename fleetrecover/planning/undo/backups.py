@@ -25,6 +25,13 @@ def restore_backup_advice(survey: Survey, run: str, *, are_all_seen: bool = Fals
     if run_by_id(survey, run).kind != RESTORE:
         return as_advice(_restore_survivor_backup_advice(survey, run))
     backups = [(node, data) for node, data in list_run_backups(survey, run) if is_original_data(data)]
+    # The servers would exit on such a backup, because they have the restored cluster's certificates again.
+    refounded = {node.name for node, run_dir in run_by_id(survey, run).dirs if run_dir.server_files}
+    backups = [(node, data) for node, data in backups if node.name not in refounded]
+    if refounded and not backups:
+        return as_advice(
+            _("keep the restored cluster. Its backup is of another cluster, whose certificates only an undo puts back")
+        )
     originals = [data for __, data in backups]
     fit = _select_fit_backups(survey, run, backups, are_all_seen=are_all_seen)
     if not fit:

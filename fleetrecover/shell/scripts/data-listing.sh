@@ -224,7 +224,7 @@ for root in "$r.fleetrecover" "$r/.fleetrecover" "$spare"; do
         wals "$to" astray
       fi
     done
-    for part in containers.json stopped finished undoing undone; do
+    for part in containers.json stopped finished undoing undone server-files; do
       if [ -e "$k/$part" ]; then echo "part=$part"; fi
     done
     if [ -s "$k/undoing" ]; then

@@ -20,7 +20,11 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from fleetrecover.cluster.certificates import list_tls_file_faults
-from fleetrecover.cluster.distributions import k3s_or_rke2_server_of, missing_token_advice
+from fleetrecover.cluster.distributions import (
+    k3s_or_rke2_server_of,
+    missing_token_advice,
+    server_directory_with_foreign_ca,
+)
 from fleetrecover.cluster.instances import (
     derive_member_definition,
     describe_instance,
@@ -395,7 +399,8 @@ def _host_refusals(survey: Survey, node: NodeFacts, member: ClusterMember, survi
         yield Refusal(
             name, "scattered", _("{name}: in its data directory, {paths}", name=name, paths=", ".join(data.inner))
         )
-    if why := missing_token_advice(survey, node, survivor):
+    is_refounded = bool(server_directory_with_foreign_ca(survey, node, survivor))
+    if why := missing_token_advice(survey, node, is_refounded=is_refounded):
         yield Refusal(name, "no-token", why)
     yield from _disk_space_refusals(survey, node, survivor)
 
