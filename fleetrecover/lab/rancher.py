@@ -11,15 +11,19 @@ They behave as k3s 1.35 was seen to, and as its source says (`pkg/etcd`, `pkg/cl
 
 import shlex
 from collections.abc import Sequence
+from pathlib import Path
 
 from fleetrecover.lab import kubespray, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import GATEWAY, HostSpec
+from fleetrecover.lab.rke import parse_version_tuple
 from fleetrecover.lab.services import SystemdHost
 
 INNER = "/var/lib/rancher-programs"
 """The directory of their embedded etcd binaries."""
 TOKEN = "lab-cluster-join-value"
+ETCD_FILES = Path(__file__).parent / "etcd_files"
+"""etcd's configuration file in the oldest and the newest supported release of each, with the lab's addresses and timeouts."""
 _API_DELAY = 5
 """Seconds from a healthy etcd to a ready API server. The real one takes 15 to 35."""
 
@@ -136,34 +140,7 @@ initial-cluster-state: $state
 ) >/dev/null 2>&1 </dev/null &
 unset NOTIFY_SOCKET
 cat >"$db/etcd/config" <<END
-${first}advertise-client-urls: https://@ADDRESS@:2379
-client-transport-security:
-  cert-file: $tls/server-client.crt
-  client-cert-auth: true
-  key-file: $tls/server-client.key
-  trusted-ca-file: $tls/server-ca.crt
-data-dir: $db/etcd
-election-timeout: @ELECTION@
-experimental-initial-corrupt-check: true
-experimental-watch-progress-notify-interval: 5000000000
-heartbeat-interval: @HEARTBEAT@
-listen-client-http-urls: https://127.0.0.1:@GATEWAY@,https://@ADDRESS@:@GATEWAY@
-listen-client-urls: https://127.0.0.1:2379,https://@ADDRESS@:2379
-listen-metrics-urls: http://127.0.0.1:2381
-listen-peer-urls: https://127.0.0.1:2380,https://@ADDRESS@:2380
-log-outputs:
-- stderr
-logger: zap
-name: $name
-peer-transport-security:
-  cert-file: $tls/peer-server-client.crt
-  client-cert-auth: true
-  key-file: $tls/peer-server-client.key
-  trusted-ca-file: $tls/peer-ca.crt
-snapshot-count: 10000
-socket-options:
-  reuse-address: true
-  reuse-port: true
+${first}@ETCD_FILE@
 END
 @RUN@
 """
@@ -173,7 +150,11 @@ logs=/var/log/pods/kube-system_etcd-@HOST@_0123456789abcdef0123456789abcdef/etcd
 mkdir -p $logs
 while :; do
   if ! pgrep -f "etcd --config-file=$db/etcd/config" >/dev/null; then
-    (cd /; exec setsid @INNER@/etcd --config-file="$db/etcd/config" </dev/null 2>&1) |
+    (cd /; exec </dev/null 2>&1
+      # only RKE2's own build of etcd knows this scheme, so the lab's sees the file without it
+      ! grep -q nonblock: "$db/etcd/config" || exec setsid unshare -m sh -c 'sed s/nonblock:// "$1" >/run/etcd-config
+        mount --bind /run/etcd-config "$1"; exec "$0" --config-file="$1"' @INNER@/etcd "$db/etcd/config"
+      exec setsid @INNER@/etcd --config-file="$db/etcd/config") |
       setsid perl -MPOSIX -pe '$| = 1; $_ = strftime("%FT%TZ stderr F ", gmtime) . $_' >>$logs/0.log 2>&1 &
   fi
   sleep 0.5
@@ -222,7 +203,7 @@ class Distribution(SystemdHost):
         """Install the mock, its unit, and the etcd programs that an operator would add."""
         for program in kubespray.fetch_etcd_binaries(version):
             lab.write(spec.name, f"{kubespray.BINARIES}/{program.name}", program.read_bytes(), "755")
-        lab.write(spec.name, f"/usr/local/bin/{self.own}", self.render_mock_script(lab, spec).encode(), "755")
+        lab.write(spec.name, f"/usr/local/bin/{self.own}", self.render_mock_script(lab, spec, version).encode(), "755")
         lab.write(spec.name, f"{systemd.SETTINGS}/{self.unit}.service", self.fill_template(_UNIT).encode())
         lab.shell(spec.name, f"rm -rf /etc/rancher/{self.own}")
         peers = [peer for peer in lab.state.hosts if peer.name != spec.name]
@@ -246,10 +227,18 @@ class Distribution(SystemdHost):
             text = text.replace(f"@{name}@", value)
         return text
 
-    def render_mock_script(self, lab: HostAccess, spec: HostSpec) -> str:
+    def read_etcd_file(self, version: str) -> str:
+        """Return the template of the file that a release with this version of etcd writes."""
+        release = "1.37" if parse_version_tuple(version) >= (3, 7) else "1.33"
+        lines = (ETCD_FILES / f"{self.own}-{release}.yaml").read_text().splitlines()
+        return "\n".join(line for line in lines if not line.startswith("#"))
+
+    def render_mock_script(self, lab: HostAccess, spec: HostSpec, version: str) -> str:
         state, member = lab.state, f"{kubespray.SSL}/member-{spec.hostname}"
         return self.fill_template(
-            _SERVER.replace("@RUN@", _K3S if self.own == "k3s" else _RKE2),
+            _SERVER.replace("@RUN@", _K3S if self.own == "k3s" else _RKE2).replace(
+                "@ETCD_FILE@", self.read_etcd_file(version)
+            ),
             HOST=spec.hostname,
             ADDRESS=spec.address,
             PORT=str(self.port),

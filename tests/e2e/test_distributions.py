@@ -195,6 +195,31 @@ def test_two_lost_disks_of_three_are_recovered_and_undone(fleet: Fleet, own: str
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("own", "etcd"), [("k3s", "3.5.30"), ("rke2", "3.6.14"), ("k3s", "3.7.1"), ("rke2", "3.7.1")])
+def test_each_release_is_recovered_salvaged_and_restored(fleet: Fleet, own: str, etcd: str) -> None:
+    """Its file also has a key that no release has yet."""
+    lab, tool = fleet(3, etcd, runtime=own)
+    program = f"/usr/local/bin/{own}"
+    for host in lab.hosts:
+        lab.shell(host.name, f"sed -i '/^logger: zap$/a key-of-a-later-release: true' {program}; sync {program}")
+    acknowledged, _, _ = lose_two(lab, own, start=True)
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert_whole(lab, tool, acknowledged)
+
+    assert tool.run("snapshot", "save", "nightly").code == 0
+    later, leader, _ = lose_two(lab, own, start=False)
+    lab.shell(leader, f"truncate -s 8192 {data(own)}/snap/db")
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert_whole(lab, tool, later)
+
+    lab.client().put("/later", "lost")
+    restored = tool.run("snapshot", "restore", "nightly", "--replace-living", "--yes", lab.name, timeout=600)
+    assert restored.code == 0, restored.err
+    assert_whole(lab, tool, acknowledged)
+    assert lab.client().get("/later") is None
+
+
+@pytest.mark.slow
 def test_a_copy_gets_the_quota_of_etcds_file_and_not_its_unknown_key(fleet: Fleet) -> None:
     """etcd ignores an unknown key in its file, and exits on an unknown flag."""
     lab, tool = fleet(3, "3.5.30", runtime="k3s")

@@ -1,0 +1,30 @@
+# RKE2 1.37.1, for etcd 3.7. Source: k3s-1.37.yaml, and for the log's scheme ETCD in pkg/executor/staticpod/staticpod.go.
+# Every release since 1.33.13+rke2r3, 1.34.12, 1.35.9 and 1.36.5 has that scheme. It was not compared with a real RKE2.
+advertise-client-urls: https://@ADDRESS@:2379
+client-transport-security:
+  cert-file: $tls/server-client.crt
+  client-cert-auth: true
+  key-file: $tls/server-client.key
+  trusted-ca-file: $tls/server-ca.crt
+data-dir: $db/etcd
+election-timeout: @ELECTION@
+experimental-initial-corrupt-check: true
+experimental-watch-progress-notify-interval: 5000000000
+heartbeat-interval: @HEARTBEAT@
+listen-client-http-urls: https://127.0.0.1:@GATEWAY@,https://@ADDRESS@:@GATEWAY@
+listen-client-urls: https://127.0.0.1:2379,https://@ADDRESS@:2379
+listen-metrics-urls: http://127.0.0.1:2381
+listen-peer-urls: https://127.0.0.1:2380,https://@ADDRESS@:2380
+log-outputs:
+- nonblock:stderr
+logger: zap
+name: $name
+peer-transport-security:
+  cert-file: $tls/peer-server-client.crt
+  client-cert-auth: true
+  key-file: $tls/peer-server-client.key
+  trusted-ca-file: $tls/peer-ca.crt
+snapshot-count: 10000
+socket-options:
+  reuse-address: true
+  reuse-port: true
