@@ -16,7 +16,15 @@ server-files: at most 20.0 s, 8388608 bytes, exit codes 0
 s='it'"'"'s $HOME; a b'
 [ ! -s "$s/db/etcd/config" ] || echo config
 [ ! -s "$s/token" ] || echo token
+[ ! -s "$s/db/state.db" ] || echo sqlite
 [ ! -s "$s/tls/etcd/server-ca.crt" ] || echo "ca=$(sha256sum <"$s/tls/etcd/server-ca.crt" | cut -c 1-64)"
+
+=== server_checked
+server-checked: at most 30.0 s, 8388608 bytes, exit codes 0
+tries=0
+until grep -qsE ':094D 0+:0000 0A' /proc/net/tcp /proc/net/tcp6 || [ "$tries" -ge 50 ]; do
+  sleep 0.2; tries=$((tries + 1))
+done
 
 === readiness
 server-ready: at most 30.0 s, 8388608 bytes, exit codes 0

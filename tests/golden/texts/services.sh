@@ -460,6 +460,7 @@ records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit
 instance=$(instance_named etcd)
 [ -n "$instance" ] || exit 0
 printf '%s\n%s\n%s\n' "$instance" "$(instance_status "$instance")" "$(cat "$records/$instance/run" 2>/dev/null)"
+if is_distribution "$instance" && ! has_etcd_listener; then echo no-listener; fi
 
 === stop_neighbours
 stop-neighbours: at most 90.0 s, 8388608 bytes, exit codes 0
