@@ -280,7 +280,7 @@ class OddAnswer(RemoteError, FormatError):
         return cls(host, prefix + error.message, source=query or error.source, hint=error.next_steps)
 
 
-AGAIN = _("check the nodes with `fleetrecover survey`, then run the same command again to resume")
+AGAIN = _("check the nodes with `{survey}`, then run the same command again to resume")
 
 
 @contextmanager

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 
-from fleetrecover.language import _
+from fleetrecover.language import Local, Suggestion, _
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs, map_fields
 
 
@@ -20,16 +20,16 @@ class NextStep:
     """Whether it is taken in place of the step before it."""
     is_routine: bool = False
     """Whether its command for another program is right without any decision by the operator."""
+    unprinted: Suggestion | None = None
+    """The command that the sentence only describes. A script gets it as it is."""
 
     @property
     def text(self) -> str:
         return _("{cure}, then run {again}", cure=self.sentence, again=self.then) if self.then else self.sentence
 
 
-class CommandForHost(str):
+class CommandForHost(Local):
     """A field with a command that concerns one host. Steps that differ only in it are one step, with all their commands."""
-
-    __slots__ = ()
 
 
 def then_again(cure: str, *, is_routine: bool = False) -> NextStep:

@@ -8,14 +8,13 @@ next task. A `fabfile.py` needs one line: `from fleetrecover.tasks import *`.
 import functools
 import inspect
 import os
-import shlex
 from collections.abc import Callable
 from typing import Any
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Degraded, InputError, QuorumLost, UsageError
-from fleetrecover.language import _, detect_language, set_language, translate
+from fleetrecover.language import FabTask, _, detect_language, format_commands, set_language, translate
 from fleetrecover.next_steps import as_advice
 from fleetrecover.remote.fab import (
     is_dry_run,
@@ -25,6 +24,7 @@ from fleetrecover.remote.fab import (
     set_task_list_order,
 )
 from fleetrecover.report.ending import print_next_steps
+lazy from fleetrecover.flows.recovery.single_step import list_fab_options
 
 Text = str | None
 
@@ -36,15 +36,9 @@ def run_fleetrecover(inventory: Text, *words: str, next_task: str = "") -> None:
         front.append("--verbose")  # prints each step's commands
     code = root.run_command_line([*front, *words])
     if next_task and code in (0, Degraded.code, QuorumLost.code):
-        print_next_steps(settings.err, as_advice(f"`fab {next_task}`"))
+        print_next_steps(settings.err, as_advice(format_commands(FabTask((next_task,)))))
     if code:
         raise SystemExit(code)
-
-
-def format_repeated_options(dead: Text, survivor: Text) -> str:
-    """Return the `--dead` and `--survivor` options to repeat in the next task."""
-    given = {"dead": dead, "survivor": survivor}
-    return "".join(f" --{name} {shlex.quote(value)}" for name, value in given.items() if value)
 
 
 def dead_and_survivor_arguments(dead: Text, survivor: Text) -> list[str]:
@@ -55,7 +49,7 @@ def dead_and_survivor_arguments(dead: Text, survivor: Text) -> list[str]:
 
 def run_step_command(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes: Text, *more: str) -> None:
     """Run one task through `fleetrecover step`."""
-    settings.fab_options = format_repeated_options(dead, survivor)
+    settings.fab_options = list_fab_options(dead, survivor)
     words = ["step", name, *(["--host", host] if host else []), *dead_and_survivor_arguments(dead, survivor)]
     run_fleetrecover(inventory, *words, *more, *(["--yes", yes] if yes else []))
 
@@ -127,14 +121,14 @@ def survey(_: Any, inventory: Text = None) -> None:
 @runbook_task
 def diagnose(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
     """2. Show the verdict, the survivor and the possible data loss (read only)."""
-    settings.fab_options = format_repeated_options(dead, survivor)
+    settings.fab_options = list_fab_options(dead, survivor)
     run_fleetrecover(inventory, "diagnose", *dead_and_survivor_arguments(dead, survivor))
 
 
 @runbook_task
 def plan(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
     """3. Show every step of the recovery with its exact commands (read only)."""
-    settings.fab_options = format_repeated_options(dead, survivor)
+    settings.fab_options = list_fab_options(dead, survivor)
     # A reseed cannot be run step by step.
     run_fleetrecover(inventory, "plan", "--method", "reset", *dead_and_survivor_arguments(dead, survivor))
 

@@ -23,7 +23,9 @@ RUNTIMES = (ContainerManualCommands, ServiceManualCommands, PodManualCommands)
 PROSE = ("of_version", "when_mute", "definition")
 """The methods of those classes that return a phrase."""
 
-MESSAGES = ("_", "N_", "NN_", "ngettext", "render_advice", "format_text")
+MESSAGES = ("_", "N_", "NN_", "ngettext", "format_text")
+LINES = ("Local", "Typed", "inline_if_short")
+"""What makes a command of a line."""
 ON_HOST = ("OnHost", "format_ssh_line", "format_ssh_command", "typed")
 """The functions whose last argument is a command for a host."""
 
@@ -35,6 +37,8 @@ UNQUOTED = re.compile(r"(?:^|: )(export \w+=\S+|\S+ -[^,`]* > [\w.]+)")
 
 def _text(node):
     """Return a string or an f-string with `{}` for each field, or "" for any other expression."""
+    if isinstance(node, ast.Call) and ast.unparse(node.func) in LINES:
+        return _text(node.args[0])
     if isinstance(node, ast.JoinedStr):
         return "".join(_text(part) or "{}" for part in node.values)
     if isinstance(node, ast.Constant) and isinstance(node.value, str):

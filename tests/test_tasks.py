@@ -262,7 +262,7 @@ def test_read_only_tasks_also_name_the_next_task(
     ("remedy", "command"), [(Remedy.FINISH, "fleetrecover recover"), (Remedy.BLOCKED, "fab diagnose")]
 )
 def test_fab_diagnose_names_itself_only_after_a_cure(monkeypatch, remedy, command) -> None:
-    monkeypatch.setattr(settings, "fab_options", " --dead n3")
+    monkeypatch.setattr(settings, "fab_options", ("--dead", "n3"))
     found = diagnose(lost(wiped=1, dead=1).survey(), RecoverOptions(frozenset({"n3"})))
     found = replace(found, remedy=remedy, cause=found.findings[0] if remedy is Remedy.BLOCKED else None)
     advice = recovery._advise_fab_tasks(as_advice(then_recover("wait", found.command)), found, None)

@@ -30,7 +30,7 @@ from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.pages import ReadPages, run_read_plan
 from fleetrecover.facts import Proof
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 from fleetrecover.shell import bump as commands, probes, space
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.seed import remove_temporary_copy
@@ -38,7 +38,8 @@ from fleetrecover.survey.reader import NodeReader, first_database_probe, make_re
 from fleetrecover.util.text import parse_version_numbers
 
 RECOVER_WITHOUT_BUMP_HINT = _(
-    "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
+    "only a copy was changed; if it fails again, `{command}` recovers without a bump",
+    command=Ours(("recover", "--keep-revision")),
 )
 
 

@@ -14,7 +14,7 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.runs import run_paths
 from fleetrecover.errors import RemoteError, StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Rerun, _, join_text
 from fleetrecover.model import Result
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.shell import kubernetes as commands
@@ -106,7 +106,7 @@ class _Pause:
     driver: Driver
     run: str
     hosts: tuple[str, ...]
-    command: str
+    command: Rerun
     confirmed_at: float = 0.0
 
     def run_on_host(self, name: str, action: Action) -> Result:
@@ -120,7 +120,9 @@ class _Pause:
         # In this thread: after Ctrl-C, another could still stop one that was just started again.
         for name in self.hosts:
             hold = run_paths(self.driver.survey.node(name), self.run).lock_dir
-            self.run_on_host(name, commands.pause_controllers(self.command, token=self.driver.token, lock_dir=hold))
+            self.run_on_host(
+                name, commands.pause_controllers(str(self.command), token=self.driver.token, lock_dir=hold)
+            )
 
     def require_still_paused(self) -> None:
         """Raise StoppedPartWay unless the pause will outlast the next write on every host."""
@@ -161,7 +163,7 @@ class _Pause:
 
 @contextmanager
 def pause_controller_managers(
-    driver: Driver, run: str, hosts: tuple[str, ...], command: str
+    driver: Driver, run: str, hosts: tuple[str, ...], command: Rerun
 ) -> Iterator[Callable[[], None]]:
     """Stop the controller managers on these hosts, and start them however the block ends. Raises StoppedPartWay.
 

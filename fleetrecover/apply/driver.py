@@ -40,22 +40,14 @@ from fleetrecover.errors import (
 )
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Container, Survey
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Ours, _, format_text, join_text
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out, probe_hosts
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.shell import actions, codes, evidence, probes, units
-from fleetrecover.shell.base import (
-    LOST_HOLD,
-    MAY_RUN_STILL,
-    TIMED_OUT,
-    WAITING,
-    Action,
-    Probe,
-    parse_blocking_action,
-)
+from fleetrecover.shell.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, WAITING, Action, Probe, parse_blocking_action
 from fleetrecover.shell.data_users import parse_data_users
 from fleetrecover.shell.etcdctl import Etcdctl
 from fleetrecover.shell.paths import RunPaths
@@ -556,7 +548,7 @@ class Driver:
         if result.exit_code == LOST_HOLD:
             raise Held(
                 _("{node}: this run lost its lock on the node to another run", node=step.node),
-                hint=_("this run has stopped; see `fleetrecover survey`"),
+                hint=_("this run has stopped; see `{survey}`"),
             )
         output = mask_secrets_in_output(self.survey, result.error_text or result.text.strip())
         full = "No space left on device" in output
@@ -621,7 +613,7 @@ def build_stage_failure_error(stage: s.Stage, error: FleetRecoverError, *, undoa
         format_text("{}: {}", stage.title, error.message),
         hint=(error.hint + "; " if error.hint else "")
         + _("nothing was lost, and the original data is preserved; run the same command again to resume")
-        + (_(", or `fleetrecover undo`") if undoable else ""),
+        + (_(", or `{undo}`", undo=Ours(("undo",))) if undoable else ""),
     )
 
 

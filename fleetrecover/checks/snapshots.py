@@ -7,7 +7,7 @@ from fleetrecover.checks.base import Check, HistoryReach, Observed, SnapshotSeen
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_codes_of_check
 from fleetrecover.facts import Survey
-from fleetrecover.language import N_, _, join_text
+from fleetrecover.language import N_, Ours, _, join_text
 from fleetrecover.runtime import runtime_of
 from fleetrecover.runtime.manual import start_instance_command
 from fleetrecover.shell.snapshots import CLOCK_SKEW
@@ -19,12 +19,12 @@ OLDEST = 25 * 3600.0
 RKE_SERIES = re.compile(r"\d{4}-\d\d-\d\dT.*_etcd(\.zip|\.gz)?")
 RANCHER_SERIES = re.compile(r"c-[a-z0-9]+-r[ls]?-.*")
 """The names of the recurring snapshots that RKE and Rancher take on every member."""
-ADVICE = _("`fleetrecover snapshot save` takes one now, `fleetrecover snapshot schedule` takes them regularly")
+ADVICE = _("`{snapshot_save}` takes one now, `{snapshot_schedule}` takes them regularly")
 SCHEDULE_LATE = FindingType(
     "snapshot-late",
     Severity.WARNING,
     N_("{node}: snapshot schedule: {problem}"),
-    N_("see `fleetrecover snapshot status`"),
+    N_("see `{snapshot_status}`"),
     check="snapshots",
 )
 
@@ -32,7 +32,7 @@ SNAPSHOTS_UNREADABLE = FindingType(
     "snapshots-unread",
     Severity.WARNING,
     N_("cannot list the snapshots: {problem}"),
-    N_("see `fleetrecover snapshot list`"),
+    N_("see `{snapshot_list}`"),
     check="snapshots",
 )
 
@@ -56,7 +56,7 @@ SNAPSHOT_OLD = FindingType(
     check="snapshots",
 )
 
-_UPLOAD = _("`fleetrecover snapshot save` uploads one now. Check the job that runs it regularly")
+_UPLOAD = _("`{snapshot_save}` uploads one now. Check the job that runs it regularly")
 _NO_UPLOAD = NO_SNAPSHOT.with_wording(N_("the bucket {bucket} has no recent intact snapshot of this cluster"), _UPLOAD)
 
 _FROM_THE_FUTURE = SNAPSHOT_OLD.with_wording(
@@ -97,7 +97,7 @@ _HISTORY_GAP = FindingType(
     Severity.INFO,
     N_(
         "the WAL covers about {hours:,.1f} h and no longer reaches the latest snapshot, so the history begins at the "
-        "last compaction. `fleetrecover snapshot schedule --every {every}m` closes the gap"
+        "last compaction. `{schedule}` closes the gap"
     ),
     "",
     check="snapshots",
@@ -115,7 +115,7 @@ _SCHEDULE_LEAVES_GAP = _HISTORY_GAP.with_wording(
 _NEW_HISTORY = _HISTORY_GAP.with_wording(
     N_(
         "the latest snapshot is from before a restore or revision bump, so the history begins at the last compaction. "
-        "`fleetrecover snapshot save` starts a new one"
+        "`{snapshot_save}` starts a new one"
     ),
     "",
 )
@@ -212,7 +212,9 @@ def _history_reach_finding(reach: HistoryReach, now: float, *, is_scheduled: boo
     covered = max(0.0, now - reach.wal_since)
     wording = _SCHEDULE_LEAVES_GAP if is_scheduled else _HISTORY_GAP
     # Half of it leaves room for a busier day.
-    gap = wording.build_finding(None, hours=covered / 3600, every=max(5, int(covered / 120)))
+    every = max(5, int(covered / 120))
+    schedule = Ours(("snapshot", "schedule", "--every", f"{every}m"))
+    gap = wording.build_finding(None, hours=covered / 3600, every=every, schedule=schedule)
     return _NEW_HISTORY.build_finding(None) if reach.is_new else gap
 
 

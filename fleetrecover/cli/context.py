@@ -75,7 +75,7 @@ class GlobalOptions:
     waits: Waits = field(default_factory=lambda: Waits(print_wait_message))
     lines: Lines = field(default_factory=lambda: Lines(print_message))
     greeted: bool = False
-    fab_options: str | None = None
+    fab_options: tuple[str, ...] | None = None
     """Set when running step by step through `fab`: the options that the next task needs."""
     _: KW_ONLY
     dry_run: bool = False

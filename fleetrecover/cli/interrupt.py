@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from types import FrameType
 
 from fleetrecover.errors import Interrupted
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Ours, _, format_text, join_text
 from fleetrecover.report.waits import Wait, Waits
 from fleetrecover.util.signals import absorb_signal, heed_signals, outlive_terminal, write_from_handler
 
@@ -94,22 +94,20 @@ def build_interrupted_error(
 def _resume_advice(command: str, run: str, *, undoable: bool) -> str:
     if command == "undo":
         return _(
-            "`fleetrecover undo {run}` resumes it; or, if it has stopped no member yet, `fleetrecover recover` cancels "
-            "it and starts the API servers again",
-            run=run,
+            "`{undo}` resumes it; or, if it has stopped no member yet, `{plain_recover}` cancels it and starts the API "
+            "servers again",
+            undo=Ours(("undo", run)),
         )
     if command == "clean":
-        return _("`fleetrecover {command} {run}` resumes it", command=command, run=run)
+        return _("`{clean}` resumes it", clean=Ours(("clean", run)))
     if command == "drill":  # the drill's lab has already been removed
-        return _("`fleetrecover drill` starts again")
-    again = (
-        _("run the same command again to resume") if command == "restore" else _("`fleetrecover recover` resumes it")
-    )
+        return _("`{drill}` starts again", drill=Ours(("drill",)))
+    again = _("run the same command again to resume") if command == "restore" else _("`{plain_recover}` resumes it")
     return (
         (
-            _("run the same command again to resume; or `fleetrecover undo {run}` rolls it back", run=run)
+            _("run the same command again to resume; or `{undo}` rolls it back", undo=Ours(("undo", run)))
             if command == "restore"
-            else _("`fleetrecover recover` resumes it; or `fleetrecover undo {run}` rolls it back", run=run)
+            else _("`{plain_recover}` resumes it; or `{undo}` rolls it back", undo=Ours(("undo", run)))
         )
         if undoable
         else again

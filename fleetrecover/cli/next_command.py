@@ -12,7 +12,7 @@ from fleetrecover.cli.context import confirm_on_terminal, print_message, setting
 from fleetrecover.cli.questions import describe_wrong_host_list
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggested_commands
+from fleetrecover.diagnosis.suggestions import suggested_commands
 from fleetrecover.endings.triage import Ending
 from fleetrecover.errors import (
     Degraded,
@@ -27,7 +27,7 @@ from fleetrecover.errors import (
 from fleetrecover.facts import Survey
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import Confirm, RecoverEnvironment
-from fleetrecover.language import _, ngettext
+from fleetrecover.language import RECOVER, Rerun, _, ngettext
 from fleetrecover.model import Fleet, Host
 from fleetrecover.next_steps import NO_ADVICE
 from fleetrecover.planning.left_out import second_cluster_note

@@ -3,13 +3,12 @@
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from shlex import quote
 
 from fleetrecover.cli.context import print_json, print_message, settings
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.flows import offline
 from fleetrecover.flows.session import generate_run_id
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 from fleetrecover.util.clock import utc_now_iso
 lazy from fleetrecover.cluster.options import RecoverOptions
 lazy from fleetrecover.diagnosis.result import Diagnosis
@@ -35,9 +34,9 @@ def take_and_save_survey(fleet: Fleet, transport: Transport, target: Path, *, re
     print_wrapped(
         settings.err,
         _(
-            "saved to {target}. On another machine, run `fleetrecover diagnose --from {target_name}`",
+            "saved to {target}. On another machine, run `{command}`",
             target=target,
-            target_name=quote(target.name),
+            command=Ours(("diagnose", "--from", target.name)),
         ),
     )
     return found.survey
@@ -78,7 +77,7 @@ def _read_survey_argument(origin: Path) -> offline.SavedSurvey:
             _("--from {origin}: this command takes a saved survey, not a host", origin=origin),
             hint=_(
                 "`{init}` writes the inventory. Then leave --from out",
-                init=f"fleetrecover init --from {quote(str(origin))}",
+                init=Ours(("init", "--from", str(origin))),
             ),
         )
     return offline.read_saved_survey(origin)

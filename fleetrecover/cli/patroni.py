@@ -4,13 +4,11 @@ Only the operator can know whether Patroni has failed over since. Deleting the l
 row, because the old primary can still win the lock.
 """
 
-import shlex
 from collections.abc import Sequence
 
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.leases import LeasedKeys
-from fleetrecover.language import _
+from fleetrecover.language import FabTask, Ours, Rerun, _
 from fleetrecover.report.losses import format_stored_name
 from fleetrecover.util.text import escape_control_chars
 
@@ -47,9 +45,9 @@ def build_unnamed_primaries_refusal(
 ) -> Refused:
     """Return the refusal whose hint is the `typed` command line with the options that it lacks."""
     confirmation = ["--yes", missing_yes] if missing_yes else []
-    command: Rerun | str
+    command: Ours
     if is_fab and "step" in typed and typed[typed.index("step") + 1] == "fence":
-        command = _format_fence_task(typed[typed.index("step") + 2 :], names, confirmation)
+        command = _build_fence_task(typed[typed.index("step") + 2 :], names, confirmation)
     else:
         end = typed.index("--") if "--" in typed else len(typed)
         added = [word for name in names for word in (_OPTION, name)]
@@ -61,11 +59,11 @@ def build_unnamed_primaries_refusal(
     )
 
 
-def _format_fence_task(options: Sequence[str], names: Sequence[str], confirmation: Sequence[str]) -> str:
+def _build_fence_task(options: Sequence[str], names: Sequence[str], confirmation: Sequence[str]) -> FabTask:
     """Return `fab fence` with the options of `step fence`. Fabric takes each option once, with a list as its value."""
     values: dict[str, list[str]] = {}
     for option, value in zip(options[::2], options[1::2], strict=True):
         values.setdefault(option, []).append(value)
     values.setdefault(_OPTION, []).extend(names)
     words = [word for option, each in values.items() for word in (option, ",".join(each))]
-    return shlex.join(["fab", "fence", *words, *confirmation])
+    return FabTask(("fence", *words, *confirmation))

@@ -2,7 +2,6 @@
 
 import os
 import re
-import shlex
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated
@@ -11,7 +10,7 @@ import typer
 
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import InputError
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _, format_text
 from fleetrecover.util.files import is_file
 lazy from fleetrecover.inventory.ansible.convert import GROUP
 lazy from fleetrecover.inventory.detect import draft_from_path, validate_draft_values
@@ -78,20 +77,18 @@ class ClusterSource:
                 words += [f"--{name}"] if value is True else [f"--{name}", str(value)]
         return words
 
-    def recover_command_for_instance(self, instance: str) -> str:
+    def recover_command_for_instance(self, instance: str) -> Ours:
         """Return the command that recovers another etcd of the same host, with an inventory of its own."""
         other = replace(self, cluster=None, instance=instance)
         inventory = f"{instance.partition(':')[2]}.toml"
-        return shlex.join(
-            ["fleetrecover", "recover", "--from", self.origin, *other.option_arguments, "--inventory", inventory]
-        )
+        return Ours(("recover", "--from", self.origin, *other.option_arguments, "--inventory", inventory))
 
-    def recover_command_for_host(self, address: str) -> str:
+    def recover_command_for_host(self, address: str) -> Ours:
         """Return the command that recovers the cluster of another host, with the same login and an inventory of its own."""
         given, options = self.parse_host(), replace(self, cluster=None, instance=None).option_arguments
         origin = (f"{given.user}@" if given.user else "") + (f"[{address}]" if ":" in address else address)
         origin += f":{given.port}" if given.port else ""
-        return shlex.join(["fleetrecover", "recover", "--from", origin, *options, "--inventory", f"{address}.toml"])
+        return Ours(("recover", "--from", origin, *options, "--inventory", f"{address}.toml"))
 
     def parse_host(self) -> Host:
         """Parse `[user@]host[:port]`. Raises InputError."""
@@ -101,9 +98,10 @@ class ClusterSource:
             user, __, address = origin.rpartition("@")
             if re.fullmatch(r"[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*(%\w+)?", address):
                 written = (f"{user}@" if user else "") + f"[{address}]"
+                command = Ours((settings.command or "init", "--from", written))
                 raise InputError(
                     _("--from {origin}: put an IPv6 address in brackets", origin=origin),
-                    hint=f"fleetrecover {settings.command or 'init'} --from {shlex.quote(written)}",
+                    hint=str(command) if command.arguments[0] == "init" else format_text("{}", command),
                 )
             raise InputError(
                 _("--from {origin}: not a host", origin=origin),

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 lazy from difflib import get_close_matches
 
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 
 _USUAL_COMMANDS = {
     "restore": ("recover", "snapshot restore"),
@@ -52,7 +52,8 @@ def usage_hint(error: Any) -> str:
         return _("give the cluster's name, which is `cluster` in the inventory: `--yes CLUSTER`")
     if option in _USUAL_OPTIONS:
         return _("did you mean `{option}`?", option=_USUAL_OPTIONS[option])
-    return _("see `{command} --help`", command=error.ctx.command_path if error.ctx is not None else "fleetrecover")
+    subcommand = error.ctx.command_path.split()[1:] if error.ctx is not None else []
+    return _("see `{help}`", help=Ours((*subcommand, "--help")))
 
 
 def describe_unknown_command(name: str, commands: list[str]) -> str:

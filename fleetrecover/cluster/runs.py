@@ -265,7 +265,7 @@ def find_run_id_on_nodes(survey: Survey, wanted: str) -> str:
         problems = join_text("; ", (node.problem.message for node in survey.nodes if node.problem))
         raise Undetermined(
             _("no node can be reached: {problems}; nothing was changed", problems=problems),
-            hint=_("`fleetrecover diagnose` shows details"),
+            hint=_("`{diagnose}` shows details"),
         )
     runs = [run for run in list_runs(survey) if wanted != LAST or run.is_operators]
     return match_run_id(wanted, {run.id for run in runs}, where=NODES)

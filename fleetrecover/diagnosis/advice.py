@@ -17,26 +17,19 @@ from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.cluster.run_data import find_backup_to_read
 from fleetrecover.cluster.supervisors import units_recreating_container, units_running_etcd_directly
 from fleetrecover.cluster.symptoms import NOSPACE
-from fleetrecover.diagnosis.suggestions import (
-    ANY_ADDRESS,
-    RECOVER,
-    OnHost,
-    Rerun,
-    recover_command_with_survivor,
-    render_advice,
-)
+from fleetrecover.diagnosis.suggestions import ANY_ADDRESS, OnHost, recover_command_with_survivor
 from fleetrecover.errors import Refused
 from fleetrecover.facts import TOO_SLOW, Container, DataDir, NodeFacts, Problem, Sighting, Supervisor, Survey
-from fleetrecover.language import _, format_text, join_text, ngettext
+from fleetrecover.language import RECOVER, Local, Ours, Rerun, _, format_commands, format_text, join_text, ngettext
 from fleetrecover.model import WAIT_LONGER, Fleet, Host
 from fleetrecover.runtime import manual, manual_commands_of, runtime_name_of, runtime_of, uses_systemd_unit
 from fleetrecover.shell.paths import DEFAULT_DATA
-from fleetrecover.shell.syntax import quote
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 
 RESTORE_FILE_OR_URL = _(
-    "For a snapshot on this machine or in a bucket, give its path or its s3:// URL: `fleetrecover snapshot restore SNAPSHOT`"
+    "For a snapshot on this machine or in a bucket, give its path or its s3:// URL: `{restore}`",
+    restore=Ours(("snapshot", "restore", "SNAPSHOT")),
 )
 
 
@@ -61,18 +54,16 @@ def missing_instance_advice(survey: Survey, node: NodeFacts, *, needed: bool = T
         return _("{advice}; if it was removed, a restore creates one", advice=advice)
     model, builds = choose_template_node(survey, node), can_build_instance(survey, node)
     if model is None and builds:
-        return render_advice("{rename}; if it was removed, `{recover}` builds one", rename=advice)
+        return _("{rename}; if it was removed, `{recover}` builds one", rename=advice)
     if model is None:
         return _("{advice}; if it was removed, recreate it on {node} only, on its data", advice=advice, node=node.name)
     if builds or not needed:
-        return render_advice(
-            "{rename}; if it was removed, `{recover}` creates one like {host}'s", rename=advice, host=model.name
-        )
+        return _("{rename}; if it was removed, `{recover}` creates one like {host}'s", rename=advice, host=model.name)
     return _(
         "{advice}; if it was removed, create {like}: `{command}` prints the command",
         advice=advice,
         like=_("one like {model}'s, with {node}'s own name and addresses", model=model.name, node=node.name),
-        command=f"fleetrecover run-config {quote(node.name)}",
+        command=Ours(("run-config", node.name)),
     )
 
 
@@ -90,12 +81,12 @@ def is_rke(survey: Survey) -> bool:
 def describe_rebuild_by_rke(missing: Sequence[str]) -> str:
     """Return the line on RKE's own way back for hosts that are not members, which says where its steps are."""
     return ngettext(
-        "To let Rancher or RKE rebuild {missing}, first remove it there and move its data away "
-        "(steps: `fleetrecover diagnose -v`).",
-        "To let Rancher or RKE rebuild {missing}, first remove them there and move their data away "
-        "(steps: `fleetrecover diagnose -v`).",
+        "To let Rancher or RKE rebuild {missing}, first remove it there and move its data away (steps: `{command}`).",
+        "To let Rancher or RKE rebuild {missing}, first remove them there and move their data away (steps: "
+        "`{command}`).",
         len(missing),
         missing=", ".join(missing),
+        command=Ours(("diagnose", "-v")),
     )
 
 
@@ -117,22 +108,20 @@ def is_content_chosen_by_operator(survey: Survey) -> bool:
 
 def _single_alarm_advice(survey: Survey, node: NodeFacts, kind: str) -> str:
     if kind == NOSPACE:
-        return render_advice(
-            "etcd rejects writes; `{recover}` compacts and defragments the database, and disarms the alarm"
-        )
+        return _("etcd rejects writes; `{recover}` compacts and defragments the database, and disarms the alarm")
     if kind == "CORRUPT" and survey.same_content:
         return _("`{recover}` disarms it", recover=recover_command_for_content(survey))
     if kind == "CORRUPT":
         return _("the members' contents could not be compared; make each of them reachable, then check again")
-    return f"`{format_etcdctl_line(survey, node, 'alarm list')}`"
+    return format_commands(format_etcdctl_line(survey, node, "alarm list"))
 
 
-def format_ssh_line(fleet: Fleet, host: Host, command: str) -> str:
-    """Return the `ssh` line that runs a command as root on a host. See `OnHost`."""
-    return str(OnHost(fleet, host, command))
+def format_ssh_line(fleet: Fleet, host: Host, command: str) -> Local:
+    """Return the line of an `OnHost`. Steps that differ in such a line stay apart, and do not become one loop."""
+    return Local(OnHost(fleet, host, command))
 
 
-def format_ssh_lines(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[str]:
+def format_ssh_lines(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[Local]:
     """Return `ssh` lines, with one loop for all hosts that get the same command with the same login.
 
     >>> stop = [(Host(f"etcd{n}", f"10.0.0.{n}"), "systemctl stop etcd") for n in (1, 2)]
@@ -143,7 +132,9 @@ def format_ssh_lines(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list
     for host, command in commands:
         for_any_host = format_ssh_line(fleet, replace(host, address=ANY_ADDRESS), command)
         alike.setdefault(for_any_host, []).append(OnHost(fleet, host, command))
-    return [same[0].in_loop_over([each.host for each in same]) if same[1:] else str(same[0]) for same in alike.values()]
+    return [
+        same[0].in_loop_over([each.host for each in same]) if same[1:] else Local(same[0]) for same in alike.values()
+    ]
 
 
 def format_etcdctl_line(survey: Survey, node: NodeFacts, *subcommands: str) -> str:
@@ -206,13 +197,13 @@ def restore_own_database_advice(node: NodeFacts, *options: str, where: str = "")
     first = "" if where else undo_first_advice(node)
     path = f"{where or (node.data.real if node.data is not None else DEFAULT_DATA)}/member/snap/db"
     restore = Rerun(("snapshot", "restore", *options, f"{node.name}:{path}"))
-    return first + render_advice("`{restore}`", restore=restore)
+    return first + format_commands(restore)
 
 
 def undo_first_advice(node: NodeFacts) -> str:
     """Return the undo that must come first if an open run has moved the node's data to its backup, or ""."""
     run_dir = find_backup_to_read(node)
-    return _("`fleetrecover undo {run}` restores its backup; then ", run=run_dir.run) if run_dir is not None else ""
+    return _("`{undo}` restores its backup; then ", undo=Ours(("undo", run_dir.run))) if run_dir is not None else ""
 
 
 def format_rename_data_command(data: DataDir | None, suffix: str) -> str:
@@ -385,22 +376,19 @@ def add_to_inventory_advice(survey: Survey, members: Sequence[ClusterMember]) ->
         addresses[name] = sightings[member.id].address
     # More advice may follow, so the text must not end in a line that is to be copied.
     advice = ngettext(
-        "add this entry to hosts.toml, in place of a host that it has replaced:{entries}\nThen run `fleetrecover diagnose`",
-        "add these entries to hosts.toml, in place of hosts that they have replaced:{entries}\nThen run `fleetrecover "
-        "diagnose`",
+        "add this entry to hosts.toml, in place of a host that it has replaced:{entries}\nThen run `{diagnose}`",
+        "add these entries to hosts.toml, in place of hosts that they have replaced:{entries}\nThen run `{diagnose}`",
         len(members),
         entries=format_host_entries(addresses),
     )
     if unidentified := _unidentified_sightings(survey, members):
         # Every reachable node is asked, so each needs the rule.
         rule = manual.drop_packets_to([each.address for each in unidentified])
-        commands = [
-            format_text("`{}`", OnHost(survey.fleet, node.host, rule)) for node in survey.nodes if node.reachable
-        ]
+        commands = [OnHost(survey.fleet, node.host, rule) for node in survey.nodes if node.reachable]
         advice = _(
             "if you are sure that another machine has that address now, hide it with {commands}, then run the same "
             "command again. The same rule with -D in place of -I removes it. Otherwise {advice}",
-            commands=join_text(_(" and "), commands),
+            commands=format_commands(*commands, separator=_(" and ")),
             advice=advice,
         )
     return advice

@@ -3,7 +3,6 @@
 import posixpath
 from collections.abc import Collection, Iterable, Sequence
 from datetime import UTC, datetime
-from shlex import quote
 
 from fleetrecover.cluster.histories import (
     GIVEN_UP,
@@ -30,9 +29,10 @@ from fleetrecover.diagnosis.advice import (
     restore_own_database_advice,
     undo_first_advice,
 )
-from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.facts import RESEED, NodeFacts, Survey
-from fleetrecover.language import N_, _, join_text
+from fleetrecover.language import N_, Ours, Rerun, _, format_commands, join_text
+from fleetrecover.language.message import Message
 from fleetrecover.runtime import manual, runtime_of
 from fleetrecover.util.timestamps import parse_iso_timestamp
 
@@ -48,22 +48,19 @@ def restore_latest_backup_advice(survey: Survey, wanted: Collection[str] | None 
             since = later_runs_not_undone(survey, run, [node.name for node, __ in there])
             first = join_text(
                 "",
-                (
-                    _("`fleetrecover undo {later_run}`, then ", later_run=younger)
-                    for younger in sorted(since, reverse=True)
-                ),
+                (_("`{undo}`, then ", undo=Ours(("undo", younger))) for younger in sorted(since, reverse=True)),
             )
-            return render_advice(
-                "{first}`fleetrecover undo {run}` restores the backup of {names}; then `{recover}`",
+            return _(
+                "{first}`{undo}` restores the backup of {names}; then `{recover}`",
                 first=first,
-                run=run,
                 names=names,
+                undo=Ours(("undo", run)),
             )
         for node, run_dir in there:
             part = next(iter([*sorted(run_dir.withdrawn, reverse=True), *(["work"] if run_dir.work else [])]), None)
             if part is not None:
                 restored = restore_own_database_advice(node, where=posixpath.join(run_dir.path, part))
-                return render_advice(
+                return _(
                     "data that run {run} had installed is stored in {part} on {node}: {restore}",
                     run=run,
                     part=part,
@@ -77,7 +74,7 @@ def restore_newer_backup_advice(survey: Survey, run: str, lead: BackupLead) -> s
     """Return the advice that restores the backup which is ahead. `undo` restores only the original data, once."""
     node, data = next((n, d) for n, d in list_run_backups(survey, run) if f"{d.part} on {n.name}" == lead.where)
     if is_original_data(data):
-        return _("`fleetrecover undo {run}` restores it", run=run)
+        return _("`{undo}` restores it", undo=Ours(("undo", run)))
     return _(
         "{restore_command} replaces the cluster's data with it",
         restore_command=restore_own_database_advice(node, "--replace-living", where=data.part),
@@ -95,9 +92,7 @@ def lost_survivor_advice(survey: Survey, dead: frozenset[str], run: ActiveRun) -
     )
     gone = undone or was_survivor_disk_replaced(survey, run)
     if undone and not given:
-        return render_advice(
-            "`fleetrecover undo {run}` finishes the undo on the other hosts; then `{recover}`", run=run.run
-        )
+        return _("`{undo}` finishes the undo on the other hosts; then `{recover}`", undo=Ours(("undo", run.run)))
     if not given and (gone or any(node.name == run.survivor and not node.is_accessible for node in survey.nodes)):
         undo = undo_without_survivor_advice(run.run, run.survivor)
         return (
@@ -107,34 +102,30 @@ def lost_survivor_advice(survey: Survey, dead: frozenset[str], run: ActiveRun) -
         )
     if not given:
         return _(
-            "bring {survivor} back, or `fleetrecover undo {run}` and start again with another survivor",
+            "bring {survivor} back, or `{undo}` and start again with another survivor",
             survivor=run.survivor,
-            run=run.run,
+            undo=Ours(("undo", run.run)),
         )
     names = ", ".join(node.name for node in given)
     if run.survivor not in dead and not gone:
         return _(
-            "bring {survivor} back; or, if it is powered off, `fleetrecover recover --dead "
-            "{argument}` recovers from the copy of its data on {names}",
+            "bring {survivor} back; or, if it is powered off, `{command}` recovers from the copy of its data on {names}",
             survivor=run.survivor,
-            argument=quote(run.survivor),
             names=names,
+            command=Ours(("recover", "--dead", run.survivor)),
         )
     moves = join_text(
         ", ", (_install_staged_data_advice(survey, node, run.run) for node in given if has_staged_seed(node, run.run))
     )
-    return render_advice(
-        "its data is already staged on {names}. Install it: {moves}; then `{recover}`", names=names, moves=moves
-    )
+    return _("its data is already staged on {names}. Install it: {moves}; then `{recover}`", names=names, moves=moves)
 
 
 def undo_without_survivor_advice(run: str, survivor: str) -> str:
     """Return the advice that undoes a run whose survivor is unreachable, and says what is lost."""
     return _(
-        "`fleetrecover undo {run} --accept-loss unknown` restores the data of the other hosts, and loses any writes "
-        "that only {survivor} had",
-        run=run,
+        "`{undo}` restores the data of the other hosts, and loses any writes that only {survivor} had",
         survivor=survivor,
+        undo=Ours(("undo", run, "--accept-loss", "unknown")),
     )
 
 
@@ -150,12 +141,12 @@ def _install_staged_data_advice(survey: Survey, node: NodeFacts, run: str) -> st
             data_dir=data.real,
             wal=data.wal,
         )
-    return f"`{format_ssh_line(survey.fleet, node.host, manual.install_staged(work, data.real))}`"
+    return format_commands(format_ssh_line(survey.fleet, node.host, manual.install_staged(work, data.real)))
 
 
 def restore_database_advice(node: NodeFacts) -> str:
     """Return the advice that restores a node's database as a snapshot, since the node cannot be the survivor."""
-    return render_advice(
+    return _(
         "{node}'s data can only be restored from its database: {restore}",
         node=node.name,
         restore=restore_own_database_advice(node),
@@ -194,7 +185,7 @@ def choose_side_advice(
     }
     silent = next((node.name for node in survey.nodes if node.name in survivors and not node.is_accessible), None)
     if silent is not None:  # its data is unknown, so a plain undo would be refused
-        return render_advice(
+        return _(
             "bring {survivor} back, since the open run recovers from its data; then `{recover}`; or, if it is "
             "gone for good: {undo}",
             survivor=silent,
@@ -207,7 +198,7 @@ def choose_side_advice(
         # Members that were wiped have the younger WAL.
         offered_sides = sorted(offered_sides, key=lambda side: side.wal_created_at or 0)
     ways = [
-        render_advice(
+        Message(
             N_("to recover from {names} (ahead): {steps}") if side is best else N_("to recover from {names}: {steps}"),
             names=side.host_names,
             steps=_recover_from_side_advice(
@@ -218,7 +209,7 @@ def choose_side_advice(
     ]
     if len(ways) == 1:
         return ways[0]
-    return render_advice("choose one side (the other is backed up): {ways}", ways=join_text("; ", ways))
+    return _("choose one side (the other is backed up): {ways}", ways=join_text("; ", ways))
 
 
 def _recover_from_side_advice(survey: Survey, side: History, others: Sequence[History], *, move_manually: bool) -> str:
@@ -230,11 +221,11 @@ def _recover_from_side_advice(survey: Survey, side: History, others: Sequence[Hi
     if not all_empty and (restore := restore_side_database_advice(side)):
         return restore
     if (run := find_run_for_other_side(side, others)) is not None:
-        return _("`fleetrecover undo {run}` (that run recovers from the other side), and check again", run=run)
+        return _("`{undo}` (that run recovers from the other side), and check again", undo=Ours(("undo", run)))
     survivor = choose_survivor_of_side(side)
     move_manually = move_manually or not all(can_discard_other_side(survey, side, other) for other in others)
     if survivor is not None and not move_manually and has_all_data_of_side(side, survivor):
-        return render_advice("`{recover}`", recover=recover_command_with_survivor(survivor.name))
+        return _("`{recover}`", recover=recover_command_with_survivor(survivor.name))
     moves = [
         (
             node.host,
@@ -243,9 +234,7 @@ def _recover_from_side_advice(survey: Survey, side: History, others: Sequence[Hi
         for other in others
         for node in other.nodes
     ]
-    return render_advice(
-        "{lines}, then `{recover}`", lines=", ".join(f"`{line}`" for line in format_ssh_lines(survey.fleet, moves))
-    )
+    return _("{lines}, then `{recover}`", lines=format_commands(*format_ssh_lines(survey.fleet, moves)))
 
 
 def restore_side_database_advice(side: History) -> str | None:
@@ -303,10 +292,10 @@ def save_and_restore_advice(survey: Survey, *, serves: bool, source: str = "") -
     """Return the advice that saves a snapshot and restores it on all. `source` is the member, if their contents differ."""
     name = suggest_snapshot_name(survey, "everything")
     restore = Rerun(("snapshot", "restore", name))
-    command = f"{restore} --replace-living" if serves else restore
-    return render_advice(
-        "`fleetrecover snapshot save {name}`, then `{restore}`, so that all members start from that database",
-        name=f"{name} --from {quote(source)}" if source else name,
+    command = Ours((*restore.arguments, "--replace-living")) if serves else restore
+    return _(
+        "`{save}`, then `{restore}`, so that all members start from that database",
+        save=Ours(("snapshot", "save", name, *(("--from", source) if source else ()))),
         restore=command,
     )
 
@@ -318,7 +307,7 @@ def rebuild_database_advice(survey: Survey, node: NodeFacts) -> str:
         return ""
     file = f"{node.data.real}/member/snap/db"
     move = format_ssh_line(survey.fleet, node.host, manual.move_file(file, f"{file}.damaged"))
-    return render_advice(
+    return _(
         "{node}'s WAL is complete, so etcd rebuilds the database once you move the damaged one away: "
         "{undo}`{move}`, then `{recover}`",
         node=node.name,

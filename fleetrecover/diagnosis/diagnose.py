@@ -41,16 +41,10 @@ from fleetrecover.diagnosis.rules.rancher_container import damaged_rancher_findi
 from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED
 from fleetrecover.diagnosis.rules.runs import RunNamed, block_if_restore_is_open, interrupted_undo_finding
 from fleetrecover.diagnosis.rules.versions import blocking_version_findings
-from fleetrecover.diagnosis.suggestions import (
-    RECOVER,
-    Rerun,
-    add_dead_to_commands,
-    recover_command_with_survivor,
-    render_advice,
-)
+from fleetrecover.diagnosis.suggestions import add_dead_to_commands, recover_command_with_survivor
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.facts import RESEED, Survey
-from fleetrecover.language import N_, _
+from fleetrecover.language import N_, RECOVER, Ours, Rerun, _
 from fleetrecover.language.message import map_fields
 from fleetrecover.survivor.choice import ProofKind
 
@@ -87,9 +81,7 @@ def _prioritize_absent_disk(survey: Survey, found: Diagnosis) -> Diagnosis:
     conflict, absent = found.cause, next(unknown.absent_disk_findings(survey), None)
     if conflict is None or not conflict.sides or absent is None:
         return found
-    advice = render_advice(
-        "{mount}. Only if that disk is given up: {choose}", mount=absent.advice, choose=conflict.advice
-    )
+    advice = _("{mount}. Only if that disk is given up: {choose}", mount=absent.advice, choose=conflict.advice)
     cause = replace(absent, sides=conflict.sides).with_advice(advice)
     others = [each for each in found.findings if each not in (absent, conflict)]
     findings = sort_by_severity([cause, conflict.with_advice(), *others])
@@ -230,9 +222,7 @@ def _suggest_dead_for_silent_voters(survey: Survey, options: RecoverOptions, fou
     choose = map_fields(conflict.advice, add_dead_arguments)
     if choose == conflict.advice:
         return found
-    advice = render_advice(
-        "make {hosts} reachable; or, if powered off, {choose}", hosts=", ".join(silent), choose=choose
-    )
+    advice = _("make {hosts} reachable; or, if powered off, {choose}", hosts=", ".join(silent), choose=choose)
     cause = replace(conflict, hosts=silent).with_advice(advice)
     return replace(found, cause=cause, findings=tuple(cause if each == conflict else each for each in found.findings))
 
@@ -328,7 +318,7 @@ OTHER_CLUSTER_NAME = FindingType(
 
 
 def _other_cluster_name_finding(survey: Survey, run: RunNamed) -> Finding:
-    or_undo = _("; or `fleetrecover undo {run}` rolls it back", run=run.run) if can_undo(survey, run.run) else ""
+    or_undo = _("; or `{undo}` rolls it back", undo=Ours(("undo", run.run))) if can_undo(survey, run.run) else ""
     return OTHER_CLUSTER_NAME.build_finding(
         None,
         run=run.run,

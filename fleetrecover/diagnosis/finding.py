@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable
 from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 
-from fleetrecover.diagnosis.suggestions import render_advice
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.language.message import Message, PluralTemplate, ngettext
@@ -70,7 +69,7 @@ _TYPES: dict[str, FindingType] = {}
 class FindingType:
     """A kind of finding: its code, its text and its consequences. Declare it once, beside the rule that raises it.
 
-    `message` and `advice` are templates with named fields, marked with `N_`. `{node}` and `{recover}` are always
+    `message` and `advice` are templates with named fields, marked with `N_`. `{node}` is always
     set. Advice that removes an obstacle is declared with `then_recover` or `then_again`.
     """
 
@@ -153,15 +152,15 @@ class FindingType:
         """Return a finding about a node, or about the whole cluster if `node` is None.
 
         `number` selects the singular or plural of a message that was declared with `NN_`.
-        Pass `severity` or `advice` where they depend on the state of the cluster. Build such advice with `render_advice`.
+        Pass `severity` or `advice` where they depend on the state of the cluster.
         """
         fields = {"node": node, **fields}
         if advice is None:
             advice = self.advice
             if isinstance(advice, NextStep):
-                advice = replace(advice, sentence=render_advice(advice.sentence, **fields))
+                advice = replace(advice, sentence=_fill_template(advice.sentence, fields))
             else:
-                advice = render_advice(advice, **fields)
+                advice = _fill_template(advice, fields)
         if isinstance(self.message, PluralTemplate):
             message = ngettext(self.message, self.message.plural, number, **fields)
         else:
@@ -169,6 +168,11 @@ class FindingType:
         return Finding(
             severity or self.severity, node, self.code, message, as_advice(advice), self.waits, headline=self.headline
         )
+
+
+def _fill_template(template: str, fields: dict[str, object]) -> str:
+    is_filled = isinstance(template, Message) and template.fields
+    return template if is_filled else Message(template, **fields)
 
 
 def finding_type_of(code: str) -> FindingType:

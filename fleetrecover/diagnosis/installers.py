@@ -15,9 +15,9 @@ from fleetrecover.cluster.instances import own_container, own_instance_name
 from fleetrecover.cluster.members import choose_peer_address, live_members
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice, then_recover
+from fleetrecover.diagnosis.suggestions import OnHost, then_recover
 from fleetrecover.facts import NodeFacts, PodSetup, Survey
-from fleetrecover.language import N_, _, format_text, join_text, ngettext
+from fleetrecover.language import N_, _, format_commands, ngettext
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
 from fleetrecover.runtime import manual, runtime_of
 from fleetrecover.shell.paths import DEFAULT_DATA
@@ -60,11 +60,9 @@ def rke_rebuild_advice(survey: Survey, missing: Sequence[str]) -> str:
     if used:
         steps.append(
             _(
-                "start one host at a time. If it still has its disk, see whether `fleetrecover diagnose` finds lost writes "
-                "there, then move etcd's data away: {commands}",
-                commands=join_text(
-                    ", ", (format_text("`{}`", _build_clear_host_command(survey, node)) for node in used)
-                ),
+                "start one host at a time. If it still has its disk, see whether `{diagnose}` finds lost writes there, "
+                "then move etcd's data away: {commands}",
+                commands=format_commands(*(_build_clear_host_command(survey, node) for node in used)),
             )
         )
     steps.append(
@@ -112,7 +110,7 @@ def rke_restore_advice(title: str, preparations: Sequence[str], snapshot: str) -
     )
     return join_paragraphs(
         [
-            format_numbered_steps(title, [*preparations, restore, _("run `fleetrecover verify`")]),
+            format_numbered_steps(title, [*preparations, restore, _("run `{verify}`")]),
             _(
                 "A custom cluster in Rancher has no cluster.yml. Rancher must restore it, from a snapshot that it lists, "
                 "and it deletes an etcd that was restored by other means. These steps are untested: delete all etcd "
@@ -241,14 +239,10 @@ def kubeadm_join_advice(first: Survey, node: NodeFacts, last: Survey) -> str:
     """Return how kubeadm adds a host. `first` is a full survey, and `last` shows the members as they are now."""
     contact = next((each for each in last.healthy_nodes if first.node(each.name).is_control_plane), None)
     if contact is None:
-        return render_advice(
-            "once the cluster is available, `{recover}` prints the steps of `kubeadm join --control-plane`"
-        )
+        return _("once the cluster is available, `{recover}` prints the steps of `kubeadm join --control-plane`")
     members = live_members(last, last.healthy_nodes)
     if any(member.host == node.name and member.name for member in members):  # kubeadm needs every member healthy
-        return render_advice(
-            "`{recover}` removes its old member, and prints the steps of `kubeadm join --control-plane`"
-        )
+        return _("`{recover}` removes its old member, and prints the steps of `kubeadm join --control-plane`")
     return _(
         "wait until Kubernetes shows its old Node as NotReady. Then run `{prepare}`, which prints a certificate KEY and a "
         "join command. Run that command as root on {node}, with `{options}` added",

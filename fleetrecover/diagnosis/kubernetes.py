@@ -8,7 +8,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
-from fleetrecover.language import N_, _, join_text
+from fleetrecover.language import N_, Local, Ours, Suggestion, Typed, _, join_text
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.runtime import manual
 from fleetrecover.shell.kubernetes import MANIFEST, ApiServer, ControlPlane, Delayed
@@ -153,7 +153,7 @@ def _check_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool)
     waiting, down = (down, []) if just_recovered else ([], down)
     is_pending = any(each.starting and each.ready is None for each in servers.values())
     is_pending = is_pending or any(not servers[each.node or ""].has_lost_etcd for each in waiting)
-    later = [_("run `fleetrecover verify` in a minute")] if is_pending else []
+    later = [_("run `{verify}` in a minute")] if is_pending else []
     checks: tuple[CheckResult, ...] = (
         _build_check_result(
             READY,
@@ -171,13 +171,13 @@ def _check_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool)
     )
     paused = [
         PAUSED.build_finding(
-            name, undelete=each.paused_by, start=OnHost(survey.fleet, survey.fleet.host(name), each.start)
+            name, undelete=_parse_undelete(each), start=OnHost(survey.fleet, survey.fleet.host(name), each.start)
         )
         for name, each in servers.items()
         if each.paused_by
     ]
     if paused:
-        hint = _("`{undelete}` ends the pause", undelete=servers[paused[0].node or ""].paused_by)
+        hint = _("`{undelete}` ends the pause", undelete=_parse_undelete(servers[paused[0].node or ""]))
         checks = (replace(_build_check_result(_("controllers paused"), paused, (), ""), hint=hint), *checks)
     delayed = {name: each.delayed for name, each in servers.items() if each.delayed.names}
     return KubernetesHealth(checks, (*paused, *ahead, *stale, *down, *unknown), delayed=delayed)
@@ -206,6 +206,12 @@ def delayed_components_advice(survey: Survey, delayed: Mapping[str, Delayed]) ->
         for host, each in delayed.items()
         if not survey.node(host).kubeadm_certificates  # their findings say what to do first
     ]
+
+
+def _parse_undelete(server: ApiServer) -> Suggestion:
+    """Return the command that has paused the controllers. A node has stored it, so no script gets another than ours."""
+    words = Local(server.paused_by).argv
+    return Ours(tuple(words[1:])) if words[:2] == ["fleetrecover", "undelete"] else Typed(server.paused_by)
 
 
 def _describe_unchecked_hosts(hosts: Sequence[str]) -> list[str]:

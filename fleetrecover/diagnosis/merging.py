@@ -6,9 +6,9 @@ from dataclasses import replace
 from functools import partial
 
 from fleetrecover.diagnosis.finding import Finding
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.errors import strip_host_prefix
-from fleetrecover.language import format_text
+from fleetrecover.language import Local, Rerun, format_text
 from fleetrecover.language.message import iter_field_values, map_fields
 from fleetrecover.next_steps import Advice, CommandForHost, NextStep
 
@@ -86,7 +86,7 @@ def _merge_steps(same: Sequence[NextStep]) -> NextStep:
     def widen(value: object) -> object:
         if isinstance(value, CommandForHost):
             fields = (field for each in same for field in iter_field_values(each.sentence))
-            return " && ".join(dict.fromkeys(field for field in fields if isinstance(field, CommandForHost)))
+            return Local(" && ".join(dict.fromkeys(field for field in fields if isinstance(field, CommandForHost))))
         if isinstance(value, OnHost) and first.hosts == (value.host.name,):
             return value.in_loop_over([value.fleet.host(name) for name in hosts])
         return _widen_field(", ".join(first.hosts), hosts, value)

@@ -12,9 +12,9 @@ from fleetrecover.cluster.symptoms import has_lost_address
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.data_advice import suggest_snapshot_name
 from fleetrecover.diagnosis.installers import rke_restore_advice
-from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Ours, _, join_text
 from fleetrecover.language.message import format_numbered_steps
 from fleetrecover.runtime import manual, runtime_name_of
 from fleetrecover.shell.causes import KUBEADM_FILES
@@ -44,7 +44,7 @@ def new_address_advice(survey: Survey) -> str | None:
     if not edits:  # the last survey of a run may not have read the hosts' addresses
         return None
     # The kubelet starts etcd as soon as its manifest changes, so the certificates come first.
-    steps = [*certificates, *edits, render_advice("run `{recover}`")]
+    steps = [*certificates, *edits, _("run `{recover}`")]
     return format_numbered_steps(join_text(" ", (_OLD_ADDRESS, _("If that is impossible:"))), steps)
 
 
@@ -57,7 +57,7 @@ def _rke_advice(survey: Survey) -> str | None:
     """Return a sequence that has worked with RKE. `rke up` replaces hosts with new addresses only if the others have a quorum."""
     in_place = [node for node in survey.healthy_nodes if not has_lost_address(node)]
     if len(in_place) >= quorum(len(survey.nodes)):
-        otherwise = render_advice(
+        otherwise = _(
             "If that is impossible, put the new addresses in cluster.yml and run `{rke_up}`, which issues the "
             "certificates. It reports success although etcd fails on those hosts, so then run `{recover}`. In Rancher, "
             "delete such a node, remove its etcd container and data, and register it again",
@@ -78,14 +78,12 @@ def _rke_advice(survey: Survey) -> str | None:
                 node=choice.survivor,
             )
             steps.append(add)
-        steps.append(
-            render_advice("bring one member back: `{recover}`", recover=recover_command_with_survivor(choice.survivor))
-        )
+        steps.append(_("bring one member back: `{recover}`", recover=recover_command_with_survivor(choice.survivor)))
     name = suggest_snapshot_name(survey, "new-addresses")
     steps += [
         _(
-            "save its data: `fleetrecover snapshot save {name} --fetch .`. The restore loses every write after that",
-            name=name,
+            "save its data: `{save}`. The restore loses every write after that",
+            save=Ours(("snapshot", "save", name, "--fetch", ".")),
         ),
         _("put the new addresses in cluster.yml"),
     ]

@@ -79,9 +79,8 @@ from fleetrecover.diagnosis.rules.runs import block_if_restore_is_open, open_run
 from fleetrecover.diagnosis.rules.symptoms import slow_disk_finding
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.rules.versions import recheck_images_for_survivor
-from fleetrecover.diagnosis.suggestions import render_advice
 from fleetrecover.facts import IN_CONTAINER, RESEED, UNKNOWN_DATA_DIR, NodeFacts, Survey
-from fleetrecover.language import N_, _, join_text, ngettext
+from fleetrecover.language import N_, Ours, _, join_text, ngettext
 from fleetrecover.survivor.accounting import (
     find_unaccounted_voters,
     find_unqueried_quorum,
@@ -413,7 +412,7 @@ def _unread_hosts_finding(survey: Survey, found: Sequence[Finding], other: Choic
         len(unread),
         names=", ".join(unread),
         problems=_("no directory that is known to be etcd's was read"),
-        advice=_("`fleetrecover survey` shows what was found there"),
+        advice=_("`{survey}` shows what was found there"),
     )
 
 
@@ -506,7 +505,7 @@ SURVIVOR_IN_BACKUP = FindingType(
     "set-aside",
     Severity.ERROR,
     N_("the recovery needs {node}'s data, which run {run} has moved to a backup"),
-    N_("`fleetrecover undo {run}` restores it; then `{recover}` recovers from it"),
+    N_("`{undo}` restores it; then `{recover}` recovers from it"),
 )
 
 
@@ -515,7 +514,7 @@ def _survivor_in_backup_finding(node: NodeFacts) -> Finding | None:
     run_dir = next((run_dir for run_dir in node.open_run_dirs() if run_dir.original), None)
     if run_dir is None or node.has_member_data:
         return None
-    return SURVIVOR_IN_BACKUP.build_finding(node.name, run=run_dir.run)
+    return SURVIVOR_IN_BACKUP.build_finding(node.name, run=run_dir.run, undo=Ours(("undo", run_dir.run)))
 
 
 def _manual_salvage_advice(survey: Survey, options: RecoverOptions, choice: NoChoice) -> str:
@@ -526,7 +525,7 @@ def _manual_salvage_advice(survey: Survey, options: RecoverOptions, choice: NoCh
     left = node_with_newest_database(survey, options)
     if whole or left is None:
         return whole or restore_latest_backup_advice(survey)
-    return render_advice("{restore}; writes that are only in its WAL are lost", restore=restore_database_advice(left))
+    return _("{restore}; writes that are only in its WAL are lost", restore=restore_database_advice(left))
 
 
 def _no_survivor_finding(
@@ -538,13 +537,12 @@ def _no_survivor_finding(
     `are_empty` means that every host was read, and has nothing to inspect.
     """
     advice = _(
-        "`fleetrecover snapshot list` shows what can be restored. To see what is left of a member's data, copy it to "
-        "this machine and run `fleetrecover inspect DIR`"
+        "`{snapshot_list}` shows what can be restored. To see what is left of a member's data, copy it to this machine "
+        "and run `{inspect}`",
+        inspect=Ours(("inspect", "DIR")),
     )
     if are_empty:
-        advice = _(
-            "`fleetrecover snapshot list` shows what can be restored. {elsewhere}", elsewhere=RESTORE_FILE_OR_URL
-        )
+        advice = _("`{snapshot_list}` shows what can be restored. {elsewhere}", elsewhere=RESTORE_FILE_OR_URL)
     if salvage_advice and not choice.contradiction:
         advice = join_text("; ", (salvage_advice, advice))
     if isinstance(other, Choice):
@@ -589,7 +587,7 @@ def diagnose_run_to_resume(
     if problem:
         advice = lost_survivor_advice(survey, options.dead, run)
         if all(node.name != run.survivor for node in survey.nodes):
-            advice = render_advice(
+            advice = _(
                 "if one of these hosts was called {survivor}, give it that name in hosts.toml again; "
                 "otherwise {otherwise}",
                 survivor=run.survivor,

@@ -6,10 +6,10 @@ from dataclasses import dataclass, field
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.supervisors import first_supervisor_of, units_recreating_container
 from fleetrecover.diagnosis.advice import is_rke
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.kubernetes.losses import REGISTRY
-from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.language import Rerun, _, format_text, join_text, pluralize
 from fleetrecover.next_steps import Advice, NextStep
 from fleetrecover.runtime import is_rancher, manual, runtime_name_of, runtime_of
 from fleetrecover.util.text import escape_control_chars

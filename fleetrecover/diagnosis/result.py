@@ -14,9 +14,8 @@ from fleetrecover.diagnosis.finding import (
     finding_type_of,
     sort_by_severity,
 )
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.facts import Definition, Survey
-from fleetrecover.language import _, code_to_message
+from fleetrecover.language import RECOVER, Rerun, _, code_to_message
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.survivor.loss import LossWindow, find_loss_window
 

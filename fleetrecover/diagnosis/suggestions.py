@@ -1,11 +1,11 @@
-"""The commands that advice suggests. They are values until they are printed, and they quote their own arguments."""
+"""The commands that advice suggests for a node, and the ways out that `recover` offers."""
 
 import re
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 
-from fleetrecover.language import format_text
-from fleetrecover.language.message import Message, iter_field_values
+from fleetrecover.language import RECOVER, Local, Rerun, Suggestion, format_text
+from fleetrecover.language.message import iter_field_values
 from fleetrecover.model import Fleet, Host
 from fleetrecover.next_steps import Advice, NextStep
 from fleetrecover.shell.syntax import join, quote
@@ -36,7 +36,7 @@ def _with_sudo(command: str) -> str:
 
 
 @dataclass(frozen=True)
-class OnHost:
+class OnHost(Suggestion):
     """A shell command to run as root on a host, printed as the `ssh` line to type on the workstation.
 
     `command` may consist of several commands joined by `&&`. sudo gets a terminal to ask for its password on, unless the
@@ -53,8 +53,9 @@ class OnHost:
     piped: bool = False
     as_login: bool = False  # it needs no root
 
-    def __str__(self) -> str:
-        """Return the line, with the inventory's login options."""
+    @property
+    def argv(self) -> list[str]:
+        """The arguments of `ssh`, with the inventory's login options."""
         ssh, host, command = self.fleet.ssh, self.host, self.command
         user, port = host.user or ssh.user, host.port or ssh.port
         key, gateway = host.key or ssh.key, host.gateway or ssh.gateway
@@ -72,59 +73,21 @@ class OnHost:
         words.append(f"{user}@{host.address}" if user else host.address)
         if sudo:
             command = " && ".join(_with_sudo(part) for part in _PART.findall(command))
+        return [*words, command]
+
+    def __str__(self) -> str:
+        *words, command = self.argv
         # Double quotes are easier to read, but the workstation's shell would expand these characters inside them.
         return f"{join(words)} " + (quote(command) if set(command) & set('"$`\\!') else f'"{command}"')
 
-    def in_loop_over(self, hosts: Sequence[Host]) -> str:
+    def in_loop_over(self, hosts: Sequence[Host]) -> Local:
         """Return the line that runs the command on each of these hosts, which have the same login."""
         line = str(replace(self, host=replace(self.host, address=ANY_ADDRESS))).replace(ANY_ADDRESS, "$host", 1)
-        return f"for host in {' '.join(host.address for host in hosts)}; do {line}; done"
-
-
-@dataclass(frozen=True)
-class Rerun:
-    """A fleetrecover command that accepts `--dead`.
-
-    >>> print(Rerun(("recover", "--survivor", "etcd1"), dead=("old host",)))
-    fleetrecover recover --survivor etcd1 --dead 'old host'
-    """
-
-    arguments: tuple[str, ...]
-    dead: tuple[str, ...] = ()
-    _: KW_ONLY
-    typed: tuple[str, ...] = ()  # other options that the operator has given
-
-    @property
-    def all_arguments(self) -> tuple[str, ...]:
-        """All arguments, as the program gets them."""
-        dead = (word for name in self.dead for word in ("--dead", name))
-        return (*self.arguments, *dead, *self.typed)
-
-    @property
-    def is_restore(self) -> bool:
-        return self.arguments[:2] == ("snapshot", "restore")
-
-    @property
-    def survivor(self) -> str | None:
-        """The host that a `recover --survivor` names."""
-        return self.arguments[2] if self.arguments[:2] == ("recover", "--survivor") else None
-
-    def __str__(self) -> str:
-        return join(("fleetrecover", *self.all_arguments))
-
-
-RECOVER = Rerun(("recover",))
+        return Local(f"for host in {' '.join(host.address for host in hosts)}; do {line}; done")
 
 
 def recover_command_with_survivor(survivor: str) -> Rerun:
     return Rerun(("recover", "--survivor", survivor))
-
-
-def render_advice(template: str, /, **fields: object) -> Message:
-    """Render advice. The field `{recover}` is `fleetrecover recover` unless it is given."""
-    if isinstance(template, Message) and template.fields:  # rendered already
-        return template
-    return Message(template, **{"recover": RECOVER, **fields})
 
 
 def then_recover(cure: str, recover: Rerun = RECOVER, *, is_routine: bool = False) -> NextStep:
@@ -147,5 +110,5 @@ def suggests_recover(advice: str) -> bool:
 
 
 def suggested_commands(advice: str | None) -> list[Rerun]:
-    """Return the distinct fleetrecover commands that the advice suggests, in order."""
+    """Return the distinct ways out that the advice suggests, in order."""
     return list(dict.fromkeys(value for value in iter_field_values(advice) if isinstance(value, Rerun)))

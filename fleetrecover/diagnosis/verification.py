@@ -27,10 +27,10 @@ from fleetrecover.diagnosis.advice import alarm_advice, describe_missing_permiss
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.reachability import unreachable_member_finding
-from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Hashes, Proof, Role, Survey
-from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.language import _, format_commands, format_text, join_text, ngettext, pluralize
 from fleetrecover.runtime import find_container_managers, manual, runtime_name_of, runtime_of
 from fleetrecover.shell.node_programs import filter_required_programs
 
@@ -308,7 +308,7 @@ def _check_hashes_match(survey: Survey, hashes: Hashes | None) -> CheckResult:
         description = _describe_hashes(hashes)
         hint = hash_mismatch_advice(survey, hashes)
         if not hashes.keys:
-            hint = _("`fleetrecover verify` checks again; if they still differ, {advice}", advice=hint)
+            hint = _("`{verify}` checks again; if they still differ, {advice}", advice=hint)
         return CheckResult(
             _("same content"),
             False,
@@ -344,7 +344,7 @@ def _describe_hashes(hashes: Hashes) -> str:
 def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
     """Return the advice for members whose content differs: replace the odd one, or choose the content to keep."""
     if find_hash_outliers(survey, hashes):
-        return render_advice("`{recover}` replaces this member")
+        return _("`{recover}` replaces this member")
     agreeing, differing = split_hosts_by_quorum_hash(survey, hashes)
     if not agreeing or not differing:
         # A member that has the revision is named only if all that have it agree.
@@ -353,7 +353,7 @@ def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
         restore = save_and_restore_advice(survey, serves=True, source=source)
         if would_new_member_replay_wal(survey.healthy_nodes):  # `--survivor` would be refused
             return restore
-        return render_advice(
+        return _(
             "{restore}. To keep another member's content instead: `{choose}`",
             restore=restore,
             choose=recover_command_with_survivor("NAME"),
@@ -361,12 +361,12 @@ def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
     # `recover --survivor` would not do for the odd member: a new member may get the WAL, which lacks those writes.
     odd = next(name for name in differing if _may_have_unique_writes(survey, hashes, name, agreeing))
     ways = [
-        render_advice(
+        _(
             "To keep the content of {hosts}: `{choose}`, which first lists what is lost",
             hosts=", ".join(agreeing),
             choose=recover_command_with_survivor(agreeing[0]),
         ),
-        render_advice(
+        _(
             "To keep the content of {node}: {restore}",
             node=odd,
             restore=save_and_restore_advice(survey, serves=True, source=odd),
@@ -575,7 +575,7 @@ def _check_restart_policies(survey: Survey, expected: Expectation) -> CheckResul
             )
             for node in map(survey.node, none)
         ]
-        command = ", ".join(f"`{line}`" for line in format_ssh_lines(survey.fleet, lines))
+        command = format_commands(*format_ssh_lines(survey.fleet, lines))
         description += _(
             "; as before, etcd has no restart policy on {hosts} and will not start after a reboot (unless something "
             "else starts it, run {command})",
@@ -584,7 +584,7 @@ def _check_restart_policies(survey: Survey, expected: Expectation) -> CheckResul
         )
     # A host that was merely unreachable may be fine, so no fix is suggested for it.
     unknown = bool(away) and not wrong
-    hint = _("`fleetrecover diagnose` shows why it is unreachable") if unknown else ""
+    hint = _("`{diagnose}` shows why it is unreachable") if unknown else ""
     wrong += [_describe_unreachable_hosts(away)] if away else []
     detail = join_text("; ", wrong) or description
     return CheckResult(_("restart policies"), not wrong, detail, hint, unknown, unseen=tuple(away))
@@ -640,12 +640,11 @@ def _check_no_second_container(survey: Survey, expected: Expectation) -> CheckRe
                 )
     if not odd:
         return _build_no_fault_result(survey, _("no second container"), _("no other etcd would start"))
-    typed = ", ".join(f"`{act}`" for act in acts)
     return CheckResult(
         _("no second container"),
         False,
         join_text("; ", odd),
-        _("check that nothing needs it, then {commands}", commands=typed) if acts else "",
+        _("check that nothing needs it, then {commands}", commands=format_commands(*acts)) if acts else "",
     )
 
 

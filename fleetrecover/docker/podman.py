@@ -73,7 +73,7 @@ def refuse_systemd_managed(container: Mapping[str, Any]) -> None:
                 "a systemd unit ({details}) recreates this container at every start",
                 details=join_text(", ", supervising_flags),
             ),
-            hint=_("the unit's file has the command; `fleetrecover recover` works with it as it is"),
+            hint=_("the unit's file has the command; `{plain_recover}` works with it as it is"),
         )
 
 

@@ -24,7 +24,7 @@ from fleetrecover.diagnosis.verification import (
 )
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Hashes, NodeFacts, Survey
-from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.language import N_, Ours, _, format_text, join_text
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
 
@@ -236,7 +236,7 @@ def _drop_recover_promise(diagnosis: Diagnosis, finding: Finding) -> Finding:
     run = diagnosis.open_run
     if is_promise and finding.code == RUN_OPEN.code and run is not None:
         undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
-        back = _("; `fleetrecover undo {run}` rolls it back", run=run.run) if undoable else ""
+        back = _("; `{undo}` rolls it back", undo=Ours(("undo", run.run))) if undoable else ""
         return finding.with_advice(_("`recover` resumes it once nothing blocks the recovery{rollback}", rollback=back))
     # The advice of NO_DATABASE is for a disk that a recovery from another member leaves behind.
     if (is_promise or declared is NO_DATABASE) and _is_restore_the_only_way(diagnosis):

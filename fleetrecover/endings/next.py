@@ -20,7 +20,7 @@ from fleetrecover.diagnosis.merging import label_with_hosts, merge_steps, steps_
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.certificates import certificate_validity_findings, list_hosts_to_renew
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
-from fleetrecover.diagnosis.suggestions import RECOVER, suggested_commands
+from fleetrecover.diagnosis.suggestions import suggested_commands
 from fleetrecover.endings.conclusion import non_voter_hosts
 from fleetrecover.endings.run_advice import (
     as_alternative,
@@ -30,7 +30,7 @@ from fleetrecover.endings.run_advice import (
     way_back_advice,
 )
 from fleetrecover.facts import RESEED, RESET, Survey
-from fleetrecover.language import _, format_text
+from fleetrecover.language import RECOVER, _, format_text
 from fleetrecover.next_steps import NO_ADVICE, Advice, NextStep, as_advice
 
 

@@ -32,7 +32,7 @@ from fleetrecover.diagnosis.rules.hosts import host_obstacle_findings, reset_hos
 from fleetrecover.diagnosis.rules.rancher_container import temporary_rancher_etcd_findings
 from fleetrecover.diagnosis.rules.reachability import Again, regain_access_advice
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
-from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, add_dead_to_commands, then_recover
+from fleetrecover.diagnosis.suggestions import OnHost, add_dead_to_commands, then_recover
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import (
     CommandFailed,
@@ -48,7 +48,7 @@ from fleetrecover.errors import (
     Unreachable,
 )
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, code_to_message, format_text, join_text, ngettext
+from fleetrecover.language import RECOVER, Ours, Rerun, Typed, _, code_to_message, format_text, join_text, ngettext
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
 from fleetrecover.next_steps import NO_ADVICE, Advice, NextStep, as_advice
 from fleetrecover.planning.failed_hosts import writable_members
@@ -84,7 +84,7 @@ def describe_stopped_run(error: FleetRecoverError, final_state: FinalState, run:
 
 def roll_back_step(run: str) -> NextStep:
     """Return the alternative to finishing a run."""
-    sentence = _("Or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
+    sentence = _("Or roll back: `{undo}` (the original data is preserved)", undo=Ours(("undo", run)))
     return NextStep(sentence, is_alternative=True)
 
 
@@ -150,7 +150,7 @@ def _advice_after_failure(error: FleetRecoverError, final_state: FinalState, run
 
 
 _NO_ACCESS = (Unreachable, HostKeyProblem, LoginFailed, SudoFailed)
-_SEE_DIAGNOSIS = _("`fleetrecover diagnose` shows the cause and the next step")
+_SEE_DIAGNOSIS = _("`{diagnose}` shows the cause and the next step")
 
 
 def _hints_for_failure(host: str, failure: FleetRecoverError, final_state: FinalState) -> list[Advice]:
@@ -176,17 +176,17 @@ def _is_refused_for_host(final_state: FinalState, host: str) -> bool:
 
 def _find_cause_advice(host: str, run: str) -> str:
     return _(
-        "look for the cause on {host}: `fleetrecover diagnose` checks the host, and `fleetrecover report {run} --html "
-        "report.html` lists the commands that ran there. Once the cause is removed, run the same command again",
+        "look for the cause on {host}: `{diagnose}` checks the host, and `{report}` lists the commands that ran there. "
+        "Once the cause is removed, run the same command again",
         host=host,
-        run=short_run_id(run),
+        report=Ours(("report", short_run_id(run), "--html", "report.html")),
     )
 
 
 def failed_results_advice(results: Iterable[object]) -> str:
     """Return the advice for the failures among the hosts' results, for a command that changes files but not etcd."""
     hints = dict.fromkeys(each.hint for each in results if isinstance(each, FleetRecoverError) and each.hint)
-    steps = join_text("; ", hints) or _("see what `fleetrecover check` reports there and follow its advice")
+    steps = join_text("; ", hints) or _("see what `{check}` reports there and follow its advice")
     return _("{steps}, then run the same command again", steps=steps)
 
 
@@ -228,7 +228,7 @@ def failed_checks_detail_and_advice(checks: Sequence[CheckResult]) -> tuple[str,
 
 # --- a run that has finished ---
 
-CLEAN_FINISHED = "`fleetrecover clean --finished`"
+CLEAN_FINISHED = Ours(("clean", "--finished"))
 
 
 def finding_as_advice(finding: Finding) -> Advice:
@@ -278,7 +278,7 @@ def drop_in_advice(survey: Survey) -> str:
             "the settings that the drop-in names into that file, delete the drop-in, and run `{restart}` there.",
             hosts=", ".join(hosts),
             drop_in=f"{unit}.service.d/{RUN_DROP_IN}",
-            restart=manual.restart_unit(unit),
+            restart=Typed(manual.restart_unit(unit)),
         )
         for unit, hosts in hosts_by_unit.items()
     )
@@ -432,6 +432,6 @@ def _obstacle_removal_steps(first_survey: Survey, last_survey: Survey, unable: C
         if needs_kubeadm_join(first_survey, node):
             own = [NextStep(kubeadm_join_advice(first_survey, node, last_survey))]
         elif not own:
-            own = [then_recover(_("change the host until `fleetrecover plan` no longer leaves it out"))]
+            own = [then_recover(_("change the host until `{plan}` no longer leaves it out", plan=Ours(("plan",))))]
         steps += [replace(step, hosts=(node.name,)) for step in own]
     return steps

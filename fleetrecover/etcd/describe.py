@@ -283,7 +283,7 @@ def _format_db_lines(db: DbFacts) -> list[str]:
 def _format_snapshot_lines(facts: SnapshotFacts) -> list[str]:
     checksum = facts.checksum
     if not checksum.present:
-        verdict = _("none: a bare database, which `fleetrecover snapshot restore` accepts")
+        verdict = _("none: a bare database, which `{snapshot_restore}` accepts")
     else:
         verdict = (
             _("{sha256} matches", sha256=checksum.sha256)

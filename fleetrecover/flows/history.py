@@ -39,7 +39,7 @@ from fleetrecover.history.replay import Bump, replay_wal, require_wal_covers_ind
 from fleetrecover.history.rewind import write_database, write_snapshot_at_revision
 from fleetrecover.history.terminating import list_terminating_objects
 from fleetrecover.history.undelete.lost_writes import LostWrites
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Ours, _, format_text, join_text
 from fleetrecover.model import Transport
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import BucketStore
@@ -255,7 +255,7 @@ class HistoryReader:
             found = self.open_snapshot_only(file)
         else:
             found = self._extend_snapshot_with_wal(file)
-        hint = _("`fleetrecover history` shows which snapshot reaches furthest back")
+        hint = _("`{history}` shows which snapshot reaches furthest back")
         revision = found.revision_at(moment, hint)
         if moment.time is not None:
             # Without the WAL, every later time would silently mean the snapshot's last revision.
@@ -273,7 +273,7 @@ class HistoryReader:
                     "etcd's users or roles were changed at {moment}, and that is not replayed; nothing was changed",
                     moment=found.format_revision_with_time(changed),
                 ),
-                hint=_("name a later snapshot or an earlier moment, or use `fleetrecover undelete`"),
+                hint=_("name a later snapshot or an earlier moment, or use `{undelete}`", undelete=Ours(("undelete",))),
             )
         written = self.directory / "moment"
         with written.open("w+b") as sink:

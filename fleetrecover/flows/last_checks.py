@@ -132,6 +132,6 @@ def query_missing_schedules(env: Environment, last_survey: Survey) -> str:
         return format_text("{}: {}", ", ".join(outdated), OUTDATED) if outdated else ""
     return _(
         "The snapshot schedule is missing on {hosts}. To install it with the other members' options, run "
-        "`fleetrecover snapshot schedule`",
+        "`{snapshot_schedule}`",
         hosts=", ".join(lacking),
     )

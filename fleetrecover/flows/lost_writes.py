@@ -34,7 +34,7 @@ from fleetrecover.history.undelete.lost_writes import (
     undelete_from_backup_advice,
     with_later_deletions_applied,
 )
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Ours, _, join_text
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Transport
 from fleetrecover.shell import probes
@@ -128,9 +128,9 @@ def read_backups_for_undelete_advice(before: Survey, transport: Transport, run: 
     except RemoteError as error:
         return [
             _(
-                "The backups could not be read: {problem}. `fleetrecover clean {run} --dry-run` looks for lost writes in them.",
+                "The backups could not be read: {problem}. `{clean}` looks for lost writes in them.",
                 problem=error.problem,
-                run=short_run_id(run),
+                clean=Ours(("clean", short_run_id(run), "--dry-run")),
             )
         ]
     return [undelete_from_backup_advice(lost) for lost in _read_lost_writes_in_backups(survey, transport, run)]

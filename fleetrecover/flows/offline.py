@@ -29,7 +29,7 @@ from fleetrecover.flows.recovery.observe import (
     survey_until_settled,
 )
 from fleetrecover.flows.salvage import check_data_files_for_damage, compare_contents_if_in_doubt
-from fleetrecover.language import _, format_text
+from fleetrecover.language import Ours, _, format_text
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.plan import Plan, RevisionAction
 from fleetrecover.records.redact import Redactor, map_strings, redact_survey
@@ -51,7 +51,7 @@ SCHEMA = 15
 Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 15 added facts that earlier readers
 reject.
 """
-AGAIN = _("save one: fleetrecover survey --save FILE")
+AGAIN = _("save one: {command}", command=Ours(("survey", "--save", "FILE")))
 EARLIER_RELEASE = _(
     "An earlier release saved this survey, so this is that release's plan. For today's plan, save a new survey."
 )

@@ -67,12 +67,7 @@ from fleetrecover.snapshots.copies import S3, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
 from fleetrecover.snapshots.newest import open_newest_snapshots
 from fleetrecover.snapshots.store import HostStore, LocalStore, SnapshotStore, fetch_and_extract
-from fleetrecover.snapshots.transfer import (
-    Obtained,
-    download_from_node,
-    ignore_progress,
-    sha256_of,
-)
+from fleetrecover.snapshots.transfer import Obtained, download_from_node, ignore_progress, sha256_of
 from fleetrecover.steps import AssemblePair
 from fleetrecover.steps.snapshots import SnapshotPlacement, SnapshotSource
 from fleetrecover.survey.cache import ReadCache
@@ -229,8 +224,8 @@ def describe_writes_after_snapshot(survey: Survey, transport: Transport, path: P
         if node.pair is not None and node.log is not None and (node.log.last_write or 0) > index:
             return (
                 _(
-                    "{node}'s WAL has later writes, which this restore discards; `fleetrecover recover` keeps them "
-                    "(add --base FILE if the snapshot is not on a host)",
+                    "{node}'s WAL has later writes, which this restore discards; `{plain_recover}` keeps them (add "
+                    "--base FILE if the snapshot is not on a host)",
                     node=node.name,
                 ),
             )

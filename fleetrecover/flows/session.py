@@ -60,7 +60,7 @@ CHANGED = _("the cluster changed while you reviewed the plan; nothing was change
 """The error message for a second survey that differs from the first."""
 _MAY_BE_CLOSED = _(
     "do not repeat this command, which could start a new run and discard the writes since this one. Once the hosts "
-    "respond, `fleetrecover diagnose` shows what remains to do"
+    "respond, `{diagnose}` shows what remains to do"
 )
 
 

@@ -72,7 +72,7 @@ def try_latest_snapshot(env: Environment) -> SnapshotTrial:
 def _refuse_during_run(survey: Survey) -> None:
     # A run has counted on the free space that it saw.
     if find_open_run(survey) is not None or any(node.hold is not None for node in survey.nodes):
-        raise Refused(_("another run is active or unfinished"), hint=_("see `fleetrecover diagnose`"))
+        raise Refused(_("another run is active or unfinished"), hint=_("see `{diagnose}`"))
 
 
 def _locate_trial(node: NodeFacts, run: str) -> s.Step:

@@ -7,7 +7,7 @@ from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.kubernetes import content, objects
 from fleetrecover.kubernetes.losses import REGISTRY
 from fleetrecover.kubernetes.objects import DEFINITIONS, ObjectName
-from fleetrecover.language import _
+from fleetrecover.language import Local, _
 
 
 def find_object_key(history: KeyHistory, requested_name: ObjectName) -> bytes | None:
@@ -30,7 +30,10 @@ def find_object_key(history: KeyHistory, requested_name: ObjectName) -> bytes | 
     if not meant:
         raise UsageError(
             _("--object {name}: the history knows no kind {kind}", name=requested_name, kind=requested_name.kind),
-            hint=_("`kubectl api-resources` lists the kinds. Leases and events cannot be brought back"),
+            hint=_(
+                "`{kubectl}` lists the kinds. Leases and events cannot be brought back",
+                kubectl=Local("kubectl api-resources"),
+            ),
         )
     found = [key for key, name in named.items() if name.kind in meant]
     found = [key for key in found if named[key].kind == requested_name.kind] or found

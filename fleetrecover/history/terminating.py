@@ -12,7 +12,7 @@ from fleetrecover.history.removals import HOLDERS, list_unfinished_removals, ter
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.losses import REGISTRY
 from fleetrecover.kubernetes.objects import CLAIMS, NAMESPACES, PODS, VOLUMES, ObjectName, object_name_of
-from fleetrecover.language import _
+from fleetrecover.language import Local, _
 from fleetrecover.shell.syntax import join
 
 _BUILT_IN = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection", "foregroundDeletion", "orphan")
@@ -21,14 +21,15 @@ _KeysUnder = Callable[[bytes], Iterable[bytes]]
 _Values = Callable[[Iterable[bytes]], Mapping[bytes, bytes]]
 
 
-def format_kubectl_command(verb: str, name: ObjectName, *more: str) -> str:
+def format_kubectl_command(verb: str, name: ObjectName, *more: str) -> Local:
     namespace = ("-n", name.namespace) if name.namespace else ()
-    return join(("kubectl", verb, *namespace, name.kind, name.name, *more))
+    return Local(join(("kubectl", verb, *namespace, name.kind, name.name, *more)))
 
 
-def format_retain_volumes_command(volumes: Iterable[str]) -> str:
+def format_retain_volumes_command(volumes: Iterable[str]) -> Local:
     """Return the command that lets these volumes outlive their claims."""
-    return join(("kubectl", "patch", "pv", *volumes, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'))
+    retain = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
+    return Local(join(("kubectl", "patch", "pv", *volumes, "-p", retain)))
 
 
 def retain_volumes_advice(key: bytes, keys_under: _KeysUnder, values: _Values) -> str:

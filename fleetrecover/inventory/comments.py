@@ -24,8 +24,10 @@ def describe_commented_hosts(fleet: Fleet) -> str:
     if not hosts:
         return ""
     return ngettext(
-        "Not checked: {hosts}, which is only a comment in {inventory}. To add it, uncomment it and run `fleetrecover recover`.",
-        "Not checked: {hosts}, which are only comments in {inventory}. To add one, uncomment it and run `fleetrecover recover`.",
+        "Not checked: {hosts}, which is only a comment in {inventory}. To add it, uncomment it and run "
+        "`{plain_recover}`.",
+        "Not checked: {hosts}, which are only comments in {inventory}. To add one, uncomment it and run "
+        "`{plain_recover}`.",
         len(hosts),
         hosts=", ".join(hosts),
         inventory=fleet.source,

@@ -93,8 +93,8 @@ def _non_root_login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any], *, 
         return [_("{user} is not root, which this runtime needs: set sudo = true under [ssh]", user=who)]
     return [
         _(
-            "{user} is not root. If {user} may use sudo, set sudo = true under [ssh]. Otherwise the user "
-            "must be in the docker group, and the host needs `nsenter`. `fleetrecover check` verifies this",
+            "{user} is not root. If {user} may use sudo, set sudo = true under [ssh]. Otherwise the user must be in "
+            "the docker group, and the host needs `nsenter`. `{check}` verifies this",
             user=who,
         )
     ]

@@ -22,7 +22,7 @@ from fleetrecover.inventory.draft import (
     text_or_none,
 )
 from fleetrecover.inventory.spelling import likely_typo_notes, unknown_key_notes
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Ours, _, format_text, join_text
 
 RKE_CONFIG = ("rancher_kubernetes_engine_config", "rancherKubernetesEngineConfig", "rkeConfig")
 SOCKET = "/var/run/docker.sock"
@@ -115,8 +115,8 @@ def refuse_rancher_without_nodes(data: Table, source: Path) -> None:
         raise InputError(
             _("{source}: this Rancher cluster YAML lists no nodes", source=source),
             hint=_(
-                "find an etcd node's address in Rancher under Cluster → Machines (or Nodes), then run `fleetrecover "
-                "init --from root@NODE`"
+                "find an etcd node's address in Rancher under Cluster → Machines (or Nodes), then run `{init}`",
+                init=Ours(("init", "--from", "root@NODE")),
             ),
         )
 

@@ -18,7 +18,7 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
-from fleetrecover.language import _, format_text
+from fleetrecover.language import Ours, Typed, _, format_text
 from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings, S3Settings, SshSettings
 from fleetrecover.util.documents import parse_toml
 from fleetrecover.util.files import read_text, unreadable_file_error
@@ -60,7 +60,9 @@ def find_inventory_file(path: Path | None) -> Path:
 
     Raises InputError if it does not exist.
     """
-    hint = _("create one from any etcd node with `fleetrecover init --from HOST`, or copy hosts.example.toml")
+    hint = _(
+        "create one from any etcd node with `{init}`, or copy hosts.example.toml", init=Ours(("init", "--from", "HOST"))
+    )
     if path is not None:
         origin = "--inventory"
     elif os.environ.get(ENVIRONMENT):
@@ -399,7 +401,7 @@ class _Table:
             raise self.key_error(
                 key,
                 _("is {value!r}, which is not a valid unit name", value=value),
-                _("`systemctl list-units '*etcd*'` shows the names"),
+                _("`{systemctl}` shows the names", systemctl=Typed("systemctl list-units '*etcd*'")),
             )
         if key == "container" and not _SAFE_NAME.fullmatch(value.removeprefix("/")):
             raise self.key_error(

@@ -10,7 +10,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab import damage, host as hosts
 from fleetrecover.lab.layout import DOCKER, PODS, UNITS
 from fleetrecover.lab.system import wait_until
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 lazy from fleetrecover.lab import control_plane, workload
 lazy from fleetrecover.lab.api_client import NAMESPACE
 lazy from fleetrecover.lab.fleet import Lab
@@ -73,7 +73,7 @@ def swap_data_with_next_host(lab: Lab, name: str) -> None:
     if len(names) < 2:
         raise InputError(
             _("lab {lab} has only one host", lab=lab.name),
-            hint=_("build a larger lab with `fleetrecover lab up --nodes 3`"),
+            hint=_("build a larger lab with `{up}`", up=Ours(("lab", "up", "--nodes", "3"))),
         )
     other = names[(names.index(name) + 1) % len(names)]
     lab.power_off(name, other)

@@ -19,7 +19,7 @@ from fleetrecover.lab.api_client import Watcher
 from fleetrecover.lab.client import Connection, EtcdFailed
 from fleetrecover.lab.layout import PODS
 from fleetrecover.lab.system import require_supported_machine, wait_until
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Ours, _, format_text, join_text
 from fleetrecover.records.results import RecoveryReport
 
 EXAMPLE = Path(__file__).with_name("outage.json")
@@ -134,15 +134,14 @@ def run_drill(
         if leave_running:
             say(
                 _(
-                    "The lab is still running. Inspect it with `fleetrecover diagnose --inventory {inventory}`, and "
-                    "remove it with `fleetrecover lab down --name {name}`",
-                    inventory=quote(str(lab.inventory)),
-                    name=name,
+                    "The lab is still running. Inspect it with `{command}`, and remove it with `{down}`",
+                    command=Ours(("diagnose", "--inventory", str(lab.inventory))),
+                    down=Ours(("lab", "down", "--name", name)),
                 )
             )
         else:
             lab.down()
-            say(_("The lab is removed. To practise on your own, run `fleetrecover lab up`"))
+            say(_("The lab is removed. To practise on your own, run `{up}`", up=Ours(("lab", "up"))))
     _raise_if_failed(proof)
     return proof
 

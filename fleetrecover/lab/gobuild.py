@@ -16,7 +16,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab.lock import hold_lock
 from fleetrecover.lab.rke import parse_version_tuple
 from fleetrecover.lab.system import SEARCH_PATH, LabError
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Typed, _, join_text
 
 MODULES = Path(__file__).parent / "modules"
 FIRST = (3, 6)
@@ -130,7 +130,9 @@ def _run_go(argv: list[str], folder: Path, seconds: float) -> subprocess.Complet
     try:
         return subprocess.run(argv, cwd=folder, env=environment, capture_output=True, timeout=seconds, check=False)
     except subprocess.TimeoutExpired as expired:
-        raise LabError(_("`{argv}` timed out after {seconds:g} s", argv=" ".join(argv), seconds=seconds)) from expired
+        raise LabError(
+            _("`{argv}` timed out after {seconds:g} s", argv=Typed(" ".join(argv)), seconds=seconds)
+        ) from expired
 
 
 def _format_output_tail(done: subprocess.CompletedProcess[bytes]) -> str:

@@ -29,7 +29,7 @@ from fleetrecover.lab.breaks import (
 )
 from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit
 from fleetrecover.lab.drill import query_leader
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Ours, Typed, _, join_text
 
 Say = Callable[[str], None]
 CHANGES = ("recover", "undo", "clean", "restore", "prune")
@@ -169,7 +169,9 @@ class Score:
     def wrong_steps(self) -> tuple[str, ...]:
         """The commands that were refused as unsafe."""
         refused = [words for code, words in self.typed if code == Refused.code and set(words.split()) & set(CHANGES)]
-        return tuple(_("`fleetrecover {arguments}` was refused as unsafe", arguments=words) for words in refused)
+        return tuple(
+            _("`{command}` was refused as unsafe", command=Typed(f"fleetrecover {words}")) for words in refused
+        )
 
     @property
     def exit_code(self) -> int:
@@ -319,10 +321,10 @@ def run_practice_drill(
         )
     finally:
         if leave_running:
-            say(_("The lab is still running. Remove it with `fleetrecover lab down --name {name}`", name=name))
+            say(_("The lab is still running. Remove it with `{down}`", down=Ours(("lab", "down", "--name", name))))
         else:
             lab.down()
-            say(_("The lab is removed. For another fault, run `fleetrecover drill --interactive`"))
+            say(_("The lab is removed. For another fault, run `{drill}`", drill=Ours(("drill", "--interactive"))))
 
 
 def _run_and_score_scenario(
@@ -341,11 +343,12 @@ def _run_and_score_scenario(
     say(
         _(
             "\nThe cluster is down. {count:,} writes were acknowledged, and all of them can be recovered.\nRecover "
-            "{names}. The inventory is set in this shell. Start with `fleetrecover diagnose`.\n`ssh {other_names}` "
-            "logs in to a host, and `ssh {other_names} COMMAND` runs a command on it.\n",
+            "{names}. The inventory is set in this shell. Start with `{diagnose}`.\n`ssh {other_names}` logs in to a "
+            "host, and `{ssh}` runs a command on it.\n",
             count=len(acknowledged),
             names=", ".join(names),
             other_names=names[0],
+            ssh=Typed(f"ssh {names[0]} COMMAND"),
         )
     )
     watch = Watch(lambda: all(client.healthy(host, timeout=limits.PRACTICE_ANSWER) for host in names))

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from fleetrecover.errors import FleetRecoverError, InputError
-from fleetrecover.language import _
+from fleetrecover.language import Typed, _
 
 #: tool → the Debian and Ubuntu package that holds it; newer releases split some
 PACKAGES = {
@@ -130,13 +130,15 @@ def run_program(
             list(argv), capture_output=True, timeout=timeout, check=False, env=environment, **source
         )
     except subprocess.TimeoutExpired as expired:
-        raise LabError(_("`{argv}` timed out after {seconds:g} s", argv=" ".join(argv), seconds=timeout)) from expired
+        raise LabError(
+            _("`{argv}` timed out after {seconds:g} s", argv=Typed(" ".join(argv)), seconds=timeout)
+        ) from expired
     if check and done.returncode != 0:
         output = (done.stderr or done.stdout).decode("utf-8", "replace").strip()
         raise LabError(
             _(
                 "`{argv}` failed with exit code {returncode}: {details}",
-                argv=" ".join(argv),
+                argv=Typed(" ".join(argv)),
                 returncode=done.returncode,
                 details=output,
             )

@@ -12,23 +12,33 @@ from fleetrecover.language.message import (
     Translated,
     _,
     code_to_message,
+    format_commands,
     format_text,
     join_text,
     ngettext,
     pad_text,
     pluralize,
 )
+lazy from fleetrecover.language.commands import RECOVER, FabTask, Local, Ours, Rerun, Suggestion, Typed
 lazy from fleetrecover.language.translator import Translator, load_chinese_translator
 
 __all__ = [
     "LANGUAGES",
     "NN_",
     "N_",
+    "RECOVER",
+    "FabTask",
+    "Local",
+    "Ours",
+    "Rerun",
+    "Suggestion",
     "Translated",
+    "Typed",
     "_",
     "code_to_message",
     "current_translator",
     "detect_language",
+    "format_commands",
     "format_text",
     "join_text",
     "ngettext",

@@ -23,16 +23,12 @@ PIECE = re.compile(rf"[{OPENING}]*(?:{IN_BACKQUOTES}|[^\s\u2e80-\u9fff\uff00-\uf
 
 
 def translate_table(columns: Sequence[Any], rows: Sequence[Any]) -> tuple[Sequence[Any], Sequence[Any]]:
-    """Translate a table's columns and rows. Their types are in report/tables.py, which this layer cannot import."""
+    """Translate a table's columns and cells. Their types are in report/tables.py, which this layer cannot import."""
     if current_translator() is None:
         return columns, rows
     named = {at for at, column in enumerate(columns) if column.title in NAMES}
     translated = [
-        replace(
-            row,
-            cells=tuple(cell if at in named else translate(cell) for at, cell in enumerate(row.cells)),
-            note=translate(row.note),
-        )
+        replace(row, cells=tuple(cell if at in named else translate(cell) for at, cell in enumerate(row.cells)))
         for row in rows
     ]
     return [replace(column, title=translate(column.title)) for column in columns], translated

@@ -9,6 +9,8 @@ from functools import lru_cache
 from string import Formatter
 from typing import Any, NamedTuple, Self
 
+lazy from fleetrecover.language.commands import COMMON_COMMANDS
+
 
 class Message(str):
     """English text with the template and the fields that it was rendered from.
@@ -28,6 +30,7 @@ class Message(str):
 
     def __new__(cls, template: str, /, **fields: object) -> Self:
         """Render the template. Fields that it does not name are dropped. Raises KeyError if one is missing."""
+        fields = COMMON_COMMANDS | fields
         return cls.from_rendered(
             template.format_map(fields), template, {name: fields[name] for name in field_names(template)}
         )
@@ -93,6 +96,7 @@ def ngettext(singular: str, plural: str, number: int, /, **fields: object) -> st
     >>> ngettext("{hosts} is down", "{hosts} are down", 2, hosts="n1, n2")
     'n1, n2 are down'
     """
+    fields = COMMON_COMMANDS | fields
     text = (singular if number == 1 else plural).format_map(fields)
     named = {name: fields[name] for name in (*field_names(singular), *field_names(plural))}
     return Message.from_rendered(text, singular, named, {"number": number, "plural": plural})
@@ -151,6 +155,11 @@ def join_text(separator: str, parts: Iterable[str]) -> str:
     return format_text("{}" * len(pieces), *pieces)
 
 
+def format_commands(*commands: object, separator: str = ", ") -> str:
+    """Return the commands as a message, each in backquotes."""
+    return join_text(separator, (format_text("`{}`", command) for command in commands))
+
+
 class _LineBreak(str):
     """A separator that stands for `shown` on a terminal."""
 
@@ -200,8 +209,6 @@ def join_paragraphs(texts: Iterable[str], *, separator: str = " ") -> str:
 
 def expand_line_breaks(text: str) -> str:
     """Return a message as a terminal shows it: see `format_bullet_list`."""
-    if not any(isinstance(value, _LineBreak) for value in iter_field_values(text)):
-        return text
     return map_fields(text, lambda value: value.shown if isinstance(value, _LineBreak) else value)
 
 
@@ -250,6 +257,8 @@ def map_fields(text: str, change: Callable[[object], object]) -> str:
         name: map_fields(value, change) if isinstance(value, Message) else change(value)
         for name, value in text.fields.items()
     }
+    if all(fields[name] is value for name, value in text.fields.items()):
+        return text  # the fields of a stored message are rendered already, and do not fit their formats
     parts = parse_template(text.template if text.number in (None, 1) else text.plural)
     english = "".join(part if isinstance(part, str) else part.render(fields[part.name]) for part in parts)
     english = english.removeprefix(text.removed_prefix).removesuffix(text.removed_suffix)

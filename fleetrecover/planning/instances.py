@@ -21,7 +21,7 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Definition, NodeFacts, Role, Survey
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Ours, _, format_commands, format_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import plan_leftover_removal
 from fleetrecover.runtime import manual, runtime_of, uses_systemd_unit
@@ -172,7 +172,10 @@ def require_rewritable_definition(ctx: PlanContext, node: NodeFacts, own: Contai
                 node=node.name,
                 instance=named,
             ),
-            hint=_("add the previous --wal-dir to its command, or roll the run back: `fleetrecover undo --last`"),
+            hint=_(
+                "add the previous --wal-dir to its command, or roll the run back: `{undo}`",
+                undo=Ours(("undo", "--last")),
+            ),
         )
     return definition
 
@@ -225,7 +228,7 @@ def note_why_etcd_is_down(ctx: PlanContext, stages: Sequence[Stage | None]) -> N
                 "the unit {unit} is disabled on {hosts}, so etcd will be down again after a reboot. To enable it: {commands}",
                 unit=unit,
                 hosts=", ".join(node.name for node in nodes),
-                commands=join_text(", ", (format_text("`{}`", line) for line in lines)),
+                commands=format_commands(*lines),
             )
         )
 

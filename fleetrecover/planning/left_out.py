@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from fleetrecover.cluster.members import quorum, voting_members
 from fleetrecover.diagnosis.rules.disks import data_move_findings
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, then_recover
-from fleetrecover.language import _, ngettext
+from fleetrecover.diagnosis.suggestions import then_recover
+from fleetrecover.language import RECOVER, Rerun, _, ngettext
 from fleetrecover.next_steps import Advice, NextStep, as_advice
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import why_data_is_unmovable

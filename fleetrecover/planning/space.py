@@ -5,15 +5,11 @@ import posixpath
 from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts, RunDir
-from fleetrecover.language import _, format_text
+from fleetrecover.language import Ours, _, format_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import isolated_container_names
 from fleetrecover.shell.paths import RunPaths
-from fleetrecover.steps import (
-    KeepElsewhere,
-    ProbeReflink,
-    Step,
-)
+from fleetrecover.steps import KeepElsewhere, ProbeReflink, Step
 
 SPACE_MARGIN = 64 * 1024 * 1024
 """Bytes that etcd needs beside its data at start-up: it preallocates one WAL segment, and hangs if it cannot."""
@@ -60,7 +56,7 @@ def size_working_copy(ctx: PlanContext, node: NodeFacts) -> tuple[int, bool]:
             needed=_format_megabytes(need),
         )
         + (
-            _(" (run `fleetrecover undo` first, because its data was already moved)")
+            _(" (run `{undo}` first, because its data was already moved)", undo=Ours(("undo",)))
             if run_dir and run_dir.original
             else ""
         ),

@@ -9,6 +9,7 @@ from fleetrecover.endings.conclusion import Excluded
 from fleetrecover.endings.run_advice import CLEAN_FINISHED
 from fleetrecover.errors import AGAIN, FleetRecoverError
 from fleetrecover.kubernetes.losses import Losses
+from fleetrecover.language import Ours
 from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.planning.plan import RevisionChange
 from fleetrecover.survivor.choice import Choice
@@ -44,7 +45,7 @@ class RunResult:
     guard: str = ""  # why it did not continue without the hosts in `failures`
     losses: Losses | None = None
     next_steps: Advice = NO_ADVICE  # what is left to do
-    cleaning: str = CLEAN_FINISHED  # how to delete the backups; empty if not yet possible
+    cleaning: Ours | None = CLEAN_FINISHED  # how to delete the backups; None if not yet possible
 
     @property
     def next(self) -> str:

@@ -9,7 +9,7 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_text
 from fleetrecover.util.secrets import redact_secrets
@@ -56,7 +56,7 @@ def format_plan_file(document: Mapping[str, Any]) -> str:
 
 def read_plan(path: Path) -> SavedPlan:
     """Read a plan saved by `plan -o`. Raises InputError if it is not a plan, and Refused if it was edited."""
-    again = _("make one: fleetrecover plan -o FILE")
+    again = _("make one: {command}", command=Ours(("plan", "-o", "FILE")))
     try:
         document = parse_json(read_text(path, bounds.SAVED_FILE, hint=again))
     except ValueError as error:
@@ -76,9 +76,9 @@ def read_plan(path: Path) -> SavedPlan:
     if values.get("digest") != plan_digest(values):
         raise Refused(
             _(
-                "{path} was edited after `fleetrecover plan -o` wrote it, and an edited plan cannot be run; nothing "
-                "was changed",
+                "{path} was edited after `{plan}` wrote it, and an edited plan cannot be run; nothing was changed",
                 path=path,
+                plan=Ours(("plan", "-o")),
             ),
             hint=_("{again}; to change the plan, use --survivor, --dead, --method or --work-dir", again=again),
         )

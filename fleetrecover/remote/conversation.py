@@ -12,7 +12,7 @@ from typing import IO, Protocol
 
 from fleetrecover import bounds, limits
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, RemoteError, SudoFailed, SudoHangs, TooMuch, Unreachable
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Typed, _, join_text
 from fleetrecover.model import ARRIVING, WAIT_LONGER, Command, Result
 from fleetrecover.remote import failures
 from fleetrecover.remote.credentials import is_boot_message
@@ -327,7 +327,7 @@ def container_root_shell_error(host: str, user: str, output: str, cli: str) -> L
         hint=_(
             "run `{start}` as root on the node and try again. You can also log in as root, or set `sudo "
             "= true` under [ssh] in hosts.toml",
-            start=manual.start_unit(cli),
+            start=Typed(manual.start_unit(cli)),
         ),
     )
 

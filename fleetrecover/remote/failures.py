@@ -24,7 +24,8 @@ from fleetrecover.errors import (
     SudoFailed,
     Unreachable,
 )
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Local, Ours, Typed, _, format_text, join_text
+from fleetrecover.language.commands import inline_if_short
 from fleetrecover.model import WAIT_LONGER, Result
 from fleetrecover.next_steps import CommandForHost
 from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
@@ -105,9 +106,8 @@ def gateway_error(target: Target, output: str) -> Unreachable:
         target.label,
         _("the gateway could not reach {address} port {port}: {output}", address=address, port=port, output=output),
         hint=_(
-            "log in to the gateway and try `nc -vz {address} {port}`. The gateway may forbid TCP forwarding",
-            address=address,
-            port=port,
+            "log in to the gateway and try `{nc}`. The gateway may forbid TCP forwarding",
+            nc=Typed(f"nc -vz {address} {port}"),
         ),
     )
 
@@ -118,7 +118,7 @@ def _proxy_command_error(target: Target, where: str, proxy_output: str) -> Unrea
         target.label,
         _("{location}: ProxyCommand failed to connect{shown}", location=where, shown=shown),
         # The command may have a password in it, and a hint is stored in the journal.
-        hint=_("{command}. `fleetrecover hosts` shows its ProxyCommand", command=try_ssh_advice(target)),
+        hint=_("{command}. `{hosts}` shows its ProxyCommand", command=try_ssh_advice(target), hosts=Ours(("hosts",))),
     )
 
 
@@ -172,9 +172,9 @@ def expired_password_error(host: str, user: str, output: str) -> RemoteError:
 def locked_account_advice(user: str) -> str:
     """Return the hint for a refused password. PAM refuses the right one in the same way while the account is locked."""
     return _(
-        "if the password is right, the account may be locked after failed logins. Wait, or run "
-        "`faillock --user {user} --reset` as root on the node",
-        user=shlex.quote(user),
+        "if the password is right, the account may be locked after failed logins. Wait, or run `{faillock}` as root on "
+        "the node",
+        faillock=Typed(f"faillock --user {shlex.quote(user)} --reset"),
     )
 
 
@@ -321,6 +321,7 @@ def untrusted_host_key_error(
 
 def _unlisted_host_key_error(target: Target, key: ShownKey, trust: Trust) -> HostKeyProblem:
     files = _first_known_hosts_file(target)
+    route = format_ssh_arguments(replace(target, own_known_hosts=False))
     authority = ""
     if trust.authorities:
         authority = _(
@@ -332,13 +333,10 @@ def _unlisted_host_key_error(target: Target, key: ShownKey, trust: Trust) -> Hos
         target.label,
         _("its host key {key} is not in {files}{authority}", key=key, files=files, authority=authority),
         hint=_(
-            "log in once and compare the fingerprint with the one on the node's console: `ssh -o "
-            "UserKnownHostsFile={path} {route}`, or collect it with `ssh-keyscan -p {port} {address}` over a "
-            "network that you trust",
-            path=_quote_path_for_ssh_option(files),
-            route=format_ssh_arguments(replace(target, own_known_hosts=False)),
-            port=target.port,
-            address=target.address,
+            "log in once and compare the fingerprint with the one on the node's console: `{ssh}`, or collect it with "
+            "`{scan}` over a network that you trust",
+            ssh=Local(f"ssh -o UserKnownHostsFile={_quote_path_for_ssh_option(files)} {route}"),
+            scan=Local(f"ssh-keyscan -p {target.port} {target.address}"),
         ),
     )
 
@@ -347,14 +345,13 @@ def _other_key_type_error(target: Target, key: ShownKey, trust: Trust, offered: 
     """Return the error for a host key of another type than the known one, which proves nothing either way."""
     known = ", ".join(f"{k.kind} ({k.place})" for k in trust.keys)
     kind = key.kind.removeprefix("ssh-").split("-")[0]
+    path = _quote_path_for_shell(_first_known_hosts_file(target))
     compare = _(
         "compare {fingerprint} with `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on its console, and add that "
-        "key: `ssh-keyscan -t {kind} -p {port} {address} >>{path}`",
+        "key: `{scan}`",
         fingerprint=key.fingerprint,
         kind=kind,
-        port=target.port,
-        address=target.address,
-        path=_quote_path_for_shell(_first_known_hosts_file(target)),
+        scan=Local(f"ssh-keyscan -t {kind} -p {target.port} {target.address} >>{path}"),
     )
     if "ssh-rsa" in trust.key_types and "ssh-rsa" in offered and not any("rsa-sha2" in each for each in offered):
         return HostKeyProblem(
@@ -426,8 +423,8 @@ def login_failed_error(
         keys = _("no keys") if passed_over else _("no keys (none found)")
     not_offered = _("; not offered: {passed_over}", passed_over=", ".join(passed_over)) if passed_over else ""
     hint = _(
-        "`ssh -v {route}` shows more. The user and key are set under [ssh] in hosts.toml",
-        route=format_ssh_arguments(target),
+        "`{ssh}` shows more. The user and key are set under [ssh] in hosts.toml",
+        ssh=Local(f"ssh -v {format_ssh_arguments(target)}"),
     )
     if passed_over:
         hint = prepend_ssh_add_advice(target, hint)
@@ -479,7 +476,10 @@ def no_password_error(
         return LoginFailed(
             target.label,
             _("the password of {account} has expired", account=str(account)),
-            hint=_("change it with `ssh {route}`, then run the same command again", route=format_ssh_arguments(target)),
+            hint=_(
+                "change it with `{ssh}`, then run the same command again",
+                ssh=inline_if_short(Local(f"ssh {format_ssh_arguments(target)}")),
+            ),
         )
     if credentials.was_refused(account):
         reason = _("sshd refused the password of {user}", user=target.user)
@@ -605,7 +605,7 @@ def command_failed_error(host: str, result: Result, why: str = "") -> CommandFai
 
 def try_ssh_advice(target: Target) -> str:
     """Return a hint with the ssh command that reproduces the failure."""
-    return _("try `ssh {route} true`", route=format_ssh_arguments(target))
+    return _("try `{ssh}`", ssh=Local(f"ssh {format_ssh_arguments(target)} true"))
 
 
 def connect_timeout_advice(target: Target) -> str:

@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from fleetrecover.errors import HostKeyProblem, InputError
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Local, _, format_text, join_text
 from fleetrecover.model import Host
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Once, Target, TargetResolver
@@ -200,5 +200,6 @@ def _record_keys_advice(shown: Sequence[_Shown]) -> str:
             commands.append(f"mkdir -p -m 700 {shlex.quote(str(path.parent))}")
         commands.append(f"printf '%s\\n' {shlex.join(added)} >>{shlex.quote(str(path))}")
     return _(
-        "compare the fingerprints with the nodes' own, then record the keys: `{command}`", command=" && ".join(commands)
+        "compare the fingerprints with the nodes' own, then record the keys: `{command}`",
+        command=Local(" && ".join(commands)),
     )

@@ -3,7 +3,7 @@
 import re
 
 from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, Unreachable
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Local, _, join_text
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
 from fleetrecover.remote.reach import Reach
@@ -114,9 +114,9 @@ def _classify_ssh_failure(stderr: str) -> str:
 def _login_refused_error(target: Target, shown: str) -> LoginFailed:
     keys = ", ".join(str(path) for path in target.keys) or _("ssh's default keys")
     hint = _(
-        "`ssh -v {route}` shows more. For a server older than OpenSSH 7.2, use an ed25519 key or add "
-        "`PubkeyAcceptedAlgorithms +ssh-rsa` to ~/.ssh/config",
-        route=failures.format_ssh_arguments(target),
+        "`{ssh}` shows more. For a server older than OpenSSH 7.2, use an ed25519 key or add `PubkeyAcceptedAlgorithms "
+        "+ssh-rsa` to ~/.ssh/config",
+        ssh=Local(f"ssh -v {failures.format_ssh_arguments(target)}"),
     )
     return LoginFailed(
         target.label,
@@ -153,8 +153,8 @@ def _host_key_error(target: Target, shown: str) -> HostKeyProblem:
         target.label,
         _("host key verification against {files} failed; ssh reports: {output}", files=files, output=shown),
         hint=_(
-            "compare the key's fingerprint with the one on the node's console: `ssh -v {route}`",
-            route=failures.format_ssh_arguments(target),
+            "compare the key's fingerprint with the one on the node's console: `{ssh}`",
+            ssh=Local(f"ssh -v {failures.format_ssh_arguments(target)}"),
         ),
     )
 

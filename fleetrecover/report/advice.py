@@ -1,36 +1,24 @@
-"""Advice as it is shown: the command for each failed check, and the operator's `--inventory` in every advised command."""
+"""The advice for each failed check."""
 
-import re
 from collections.abc import Mapping
-from pathlib import Path
-from shlex import quote
 
 from fleetrecover.language import _
-from fleetrecover.language.layout import IN_BACKQUOTES
 
-DIAGNOSE_ADVICE = _("`fleetrecover diagnose` says what to do")
+DIAGNOSE_ADVICE = _("`{diagnose}` says what to do")
 
 _BY_RECOVER: Mapping[str, str] = {
-    "members": _("`fleetrecover recover` adds the missing members; `fleetrecover diagnose` shows details"),
-    "healthy": _("`fleetrecover diagnose` shows the cause; `fleetrecover recover` repairs what it can"),
-    "no force flag": _("`fleetrecover recover` removes the flag"),
-    "restart policies": _("`fleetrecover recover` restores them"),
-    "no second container": _("`fleetrecover recover` removes the leftover container"),
-    "no returned member": _("`fleetrecover recover` fences it and adds it as a new member"),
+    "members": _("`{plain_recover}` adds the missing members; `{diagnose}` shows details"),
+    "healthy": _("`{diagnose}` shows the cause; `{plain_recover}` repairs what it can"),
+    "no force flag": _("`{plain_recover}` removes the flag"),
+    "restart policies": _("`{plain_recover}` restores them"),
+    "no second container": _("`{plain_recover}` removes the leftover container"),
+    "no returned member": _("`{plain_recover}` fences it and adds it as a new member"),
 }
 _BY_CHECK: Mapping[str, str] = {
     **_BY_RECOVER,
-    "same content": _("run `fleetrecover verify` again"),
-    "revision": _("stop writing to the cluster; `fleetrecover diagnose` shows which side has more data"),
+    "same content": _("run `{verify}` again"),
+    "revision": _("stop writing to the cluster; `{diagnose}` shows which side has more data"),
 }
-
-_ON_A_CLUSTER = "check|clean|diagnose|history|hosts|plan|recover|run-config|snapshot|step|survey|undelete|undo|verify"
-# A space and one shell word. Inside quotes, a backquote or semicolon does not end the command.
-_ARGUMENT = r"""(?: (?:'[^']*'|"[^"]*"|[^\s`'";；])++)"""
-_BETWEEN_BACKQUOTES = rf"(?<=`)(?:fleetrecover (?:{_ON_A_CLUSTER})|fab [a-z][a-z-]*){_ARGUMENT}*(?=`)"
-# As in "make a new plan: fleetrecover plan", with English or Chinese punctuation.
-_BARE_IN_A_HINT = rf"(?:^|(?<=: )|(?<=：))fleetrecover (?:{_ON_A_CLUSTER}){_ARGUMENT}*(?=$|[;；])"
-_COMMAND = re.compile(f"{_BETWEEN_BACKQUOTES}|{_BARE_IN_A_HINT}")
 
 
 def failed_check_advice(check: str) -> str:
@@ -49,30 +37,3 @@ def advice_without_recover(check: str) -> str:
     '`fleetrecover diagnose` says what to do'
     """
     return DIAGNOSE_ADVICE if check in _BY_RECOVER else failed_check_advice(check)
-
-
-def add_inventory_option(text: str, inventory: Path | str | None) -> str:
-    """Add `--inventory` to each command in a translated text that reads an inventory and names none.
-
-    Without it, a pasted command would read the default inventory, which may be that of another cluster. The option is
-    added where a message is shown, so that journals and JSON documents do not depend on the path.
-    """
-    if not inventory:
-        return text
-
-    def add_option(found: re.Match[str]) -> str:
-        command = found[0]
-        if {"--inventory", "--help"} & set(command.split()):
-            return command
-        return f"{command} --inventory {quote(str(inventory))}"
-
-    return _COMMAND.sub(add_option, text)
-
-
-def quote_bare_commands(text: str) -> str:
-    """Put backquotes around the commands of a translated hint that have none.
-
-    >>> quote_bare_commands("make a new plan: fleetrecover plan")
-    'make a new plan: `fleetrecover plan`'
-    """
-    return re.sub(f"{IN_BACKQUOTES}|({_BARE_IN_A_HINT})", lambda found: f"`{found[1]}`" if found[1] else found[0], text)

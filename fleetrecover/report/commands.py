@@ -1,20 +1,21 @@
 """Take the commands out of a paragraph, so that each follows a whole clause and has a line of its own.
 
-This works on translated text, so the patterns know the punctuation and the conjunctions of both languages.
+The commands are fields of the message. Only the end of a clause is found by the punctuation of both languages.
 """
 
+import os
 import re
-from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from collections.abc import Iterator, Sequence
+from itertools import batched
+from pathlib import Path
 
-from fleetrecover.language import _, translate
-from fleetrecover.language.layout import IN_BACKQUOTES, has_wide_chars
+from fleetrecover.language import Suggestion, _, translate
+from fleetrecover.language.layout import has_wide_chars
+from fleetrecover.language.message import expand_line_breaks, map_fields
 
-_LONG = re.compile(r"[a-z][^ ]*(?: [^ ]+){3,}")
-_SHORT = re.compile(r"(?:fleetrecover|fab|rke|kubectl) .+|(?:ssh|systemctl) \S+ .+")
-_NEEDS_AN_ARGUMENT = re.compile(
-    r"fleetrecover (?:snapshot restore|undo|clean|inspect|run-config|plan -o)(?: --inventory .*)?"
-)
+_HELD = os.urandom(8).hex()
+"""Surrounds the number that holds a command's place during the translation. No text from a node can imitate it."""
+_PLACE = re.compile(f"`?{_HELD}([0-9]+){_HELD}`?")
 _END_OF_CLAUSE = re.compile(
     r"[;.](?: |$)|,? (?=(?:and|or|then) $)|, (?=(?:and|or|then) )|, ?$"  # the next command may follow at the end
     r"|[；。]|，(?=然后|再|或|并|$)|(?=[和或、] ?$)|$"
@@ -22,44 +23,36 @@ _END_OF_CLAUSE = re.compile(
 _GAP = " ,;.，；。、"
 
 
-class Fragment(NamedTuple):
-    """Prose that may be wrapped, or a command that must not be."""
+def hold_commands(text: str, inventory: Path | None, *, only_long: bool = False) -> tuple[str, list[Suggestion]]:
+    """Return a message with a place in it for each command that gets a line of its own, and those commands."""
+    commands: list[Suggestion] = []
 
-    text: str
-    is_command: bool = False
+    def hold(value: object) -> object:
+        if not isinstance(value, Suggestion):
+            return value
+        command = value.with_inventory(inventory)
+        if not (command.is_long if only_long else command.is_whole):
+            return command
+        commands.append(command)
+        return f"{_HELD}{len(commands) - 1}{_HELD}"
+
+    return map_fields(expand_line_breaks(text), hold), commands
 
 
-def is_long_command(text: str) -> bool:
-    """Return whether a text in backquotes is a command to paste. A shorter one is typed from memory."""
-    return _LONG.fullmatch(text) is not None and _NEEDS_AN_ARGUMENT.fullmatch(text) is None
+def split_off_commands(paragraph: str, commands: Sequence[Suggestion]) -> Iterator[tuple[str, Suggestion | None]]:
+    """Yield the clauses of a held paragraph, each with its command. "This command" stands for one inside its clause.
 
-
-def is_whole_command(text: str) -> bool:
-    """Return whether a text in backquotes can be typed as it stands, and is not only the name of a command or a setting."""
-    return is_long_command(text) or (_SHORT.fullmatch(text) is not None and _NEEDS_AN_ARGUMENT.fullmatch(text) is None)
-
-
-def split_off_commands(paragraph: str, is_command: Callable[[str], bool]) -> Iterator[Fragment]:
-    """Yield the clauses of a paragraph, each followed by its command. "This command" stands for one inside its clause.
-
-    >>> for fragment in split_off_commands("`fab fence` stops etcd; then run `fab reset`.", is_whole_command):
-    ...     print(fragment.text)
-    this command stops etcd:
-    fab fence
-    then run:
-    fab reset
+    >>> text, commands = hold_commands(_("`{verify}` checks it; then run `{runs}`."), None)
+    >>> [(clause, str(command)) for clause, command in split_off_commands(text, commands)]
+    [('this command checks it:', 'fleetrecover verify'), ('then run:', 'fleetrecover runs')]
     """
-    commands = [found for found in re.finditer(IN_BACKQUOTES, paragraph) if is_command(found[0][1:-1])]
-    starts = [*(found.start() for found in commands), len(paragraph)]
-    before = paragraph[: starts[0]]
-    for found, end in zip(commands, starts[1:], strict=True):
-        tail, rest = _END_OF_CLAUSE.split(paragraph[found.end() : end], maxsplit=1)
-        if clause := _build_clause(before, tail):
-            yield Fragment(clause)
-        yield Fragment(found[0][1:-1], is_command=True)
+    before, *pieces = _PLACE.split(paragraph)
+    for number, after in batched(pieces, 2, strict=True):
+        tail, rest = _END_OF_CLAUSE.split(after, maxsplit=1)
+        yield _build_clause(before, tail), commands[int(number)]
         before = rest.lstrip(_GAP)
-    if before or not commands:
-        yield Fragment(before)
+    if before or not pieces:
+        yield before, None
 
 
 def _build_clause(before: str, tail: str) -> str:

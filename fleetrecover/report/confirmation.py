@@ -9,7 +9,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import RESEED, Survey
-from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
+from fleetrecover.language import Ours, _, code_to_message, format_text, join_text, pluralize
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestorePlan
 from fleetrecover.planning.undo.planner import UndoPlan
@@ -252,7 +252,7 @@ def _describe_rollback(plan: Plan) -> str:
         return _("not possible, because etcd never takes a removed member back")
     if not plan.undoable:
         return _("not possible once there is a quorum (no data is deleted)")
-    return _("`fleetrecover undo {run}` (discards writes made after the recovery)", run=short_run_id(plan.run))
+    return _("`{undo}` (discards writes made after the recovery)", undo=Ours(("undo", short_run_id(plan.run))))
 
 
 def describe_downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
@@ -314,7 +314,7 @@ def build_restore_summary(survey: Survey, plan: RestorePlan) -> tuple[tuple[str,
         *((_("Note"), note) for note in plan.notes),
         (
             _("Rollback"),
-            _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_run_id(plan.run)),
+            _("`{undo}` (discards writes made after the restore)", undo=Ours(("undo", short_run_id(plan.run)))),
         ),
     )
 

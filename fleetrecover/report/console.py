@@ -19,7 +19,7 @@ from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.endings.triage import Ending, end_with_diagnosis
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import UNMOUNTED, Certificate, NodeFacts, Survey
-from fleetrecover.language import Translated, _, code_to_message, format_text, join_text, pad_text, pluralize
+from fleetrecover.language import Ours, Translated, _, code_to_message, format_text, join_text, pad_text, pluralize
 from fleetrecover.model import Fleet
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -36,11 +36,7 @@ from fleetrecover.report.outcomes import (
     format_member_shortfall,
     format_outcome,
 )
-from fleetrecover.report.overview import (
-    UNREACHABLE,
-    WAL_UNSEEN,
-    describe_unknown_runtime,
-)
+from fleetrecover.report.overview import UNREACHABLE, WAL_UNSEEN, describe_unknown_runtime
 from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.revision import explain_revision_change, format_revision_warning
 from fleetrecover.report.tables import Column, Row, print_labelled_command, print_table, print_wrapped
@@ -338,7 +334,7 @@ def print_recovery_report(out: Console, report: RecoveryReport, *, verbose: bool
         if verbose:
             print_run_durations(to, report.seconds_to_writable, report.seconds_to_whole)
         can_clean = report.leaves_backups and report.outcome == "recovered" and not report.left_out
-        print_run_commands(to, report.run, report.cleaning if can_clean else "")
+        print_run_commands(to, report.run, report.cleaning if can_clean else None)
 
     print_ending(
         out,
@@ -354,9 +350,9 @@ def print_run_durations(out: Console, writable: float | None, complete: float | 
         out.print(_("Writable after {writable} s, complete after {seconds} s.", writable=writable, seconds=complete))
 
 
-def print_run_commands(out: Console, run: str, cleaning: str) -> None:
+def print_run_commands(out: Console, run: str, cleaning: Ours | None) -> None:
     """Print the commands for later: the one for a run's report, and the `cleaning` of its backups."""
-    print_labelled_command(out, _("Report:"), f"`fleetrecover report {short_run_id(run)} --html report.html`")
+    print_labelled_command(out, _("Report:"), Ours(("report", short_run_id(run), "--html", "report.html")))
     if cleaning:
         print_labelled_command(out, _("Delete backups:"), cleaning)
 

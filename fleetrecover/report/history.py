@@ -8,7 +8,6 @@ from typing import Any
 from rich.cells import cell_len
 from rich.console import Console
 
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.history.deletions import Deletion, Scope
 from fleetrecover.history.object_lookup import ObjectVersion
 from fleetrecover.history.overwrites import Overwrite
@@ -22,7 +21,7 @@ from fleetrecover.history.undelete.planner import UndeletePlan, format_key_name
 from fleetrecover.kubernetes.content import OPAQUE
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.kubernetes.objects import DERIVED, NAMESPACES, WORKLOADS, object_kind_of
-from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.language import Rerun, Typed, _, format_text, join_text, pluralize
 from fleetrecover.language.message import join_paragraphs, map_fields
 from fleetrecover.next_steps import NO_ADVICE, Advice, NextStep, as_advice
 from fleetrecover.records.documents import SCHEMA, losses_document
@@ -160,7 +159,13 @@ def _print_overwrites(out: Console, history: OpenHistory, found: Sequence[Overwr
         print_wrapped(
             out, _("{count:,} more changed objects are hidden; -v shows them.", count=len(found) - len(shown))
         )
-    print_wrapped(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
+    print_wrapped(
+        out,
+        _(
+            "To put a version back, give its revision to `{undelete}`.",
+            undelete=Typed("undelete --object NAME --replace --at"),
+        ),
+    )
 
 
 def _format_changed_parts(key: bytes, parts: Sequence[str]) -> str:
@@ -184,9 +189,7 @@ def _print_terminating(out: Console, history: OpenHistory, begun: Sequence[Termi
             print_wrapped(out, each.caution, first=INDENT, then=INDENT)
         _print_numbered_steps(out, each.steps)
     if not any(each.caution for each in begun):
-        print_wrapped(
-            out, _("Once such an object is gone, `fleetrecover history` prints the command that brings it back.")
-        )
+        print_wrapped(out, _("Once such an object is gone, `{history}` prints the command that brings it back."))
     out.print()
 
 
@@ -240,12 +243,13 @@ def history_advice(history: OpenHistory, listing: Listing, scope: Scope) -> Advi
     if not history.replayed:
         return advice
     restore = _(
-        "Or take the whole cluster back to a row, from any snapshot before it: `snapshot restore NAME --at REVISION`"
+        "Or take the whole cluster back to a row, from any snapshot before it: `{restore}`",
+        restore=Typed("snapshot restore NAME --at REVISION"),
     )
     if history.snapshot:
         restore = _(
-            "Or take the whole cluster back to a row: `snapshot restore {name} --at REVISION`",
-            name=quote(history.snapshot),
+            "Or take the whole cluster back to a row: `{restore}`",
+            restore=Typed(f"snapshot restore {quote(history.snapshot)} --at REVISION"),
         )
     return as_advice(advice, NextStep(restore, is_alternative=True))
 
@@ -278,7 +282,13 @@ def print_versions(
         for caution in _list_erased_volume_warnings(history, key):
             print_labelled(out, _("Check"), [caution])
         out.print()
-    print_wrapped(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
+    print_wrapped(
+        out,
+        _(
+            "To put a version back, give its revision to `{undelete}`.",
+            undelete=Typed("undelete --object NAME --replace --at"),
+        ),
+    )
 
 
 def _list_erased_volume_warnings(history: OpenHistory, key: bytes) -> list[str]:

@@ -8,15 +8,10 @@ from rich.console import Console
 
 from fleetrecover.diagnosis.advice import RESTORE_FILE_OR_URL
 from fleetrecover.endings.triage import Ending
-from fleetrecover.language import _, code_to_message, join_text, pluralize
+from fleetrecover.language import Ours, _, code_to_message, join_text, pluralize
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
 from fleetrecover.report.confirmation import print_restore_summary
-from fleetrecover.report.console import (
-    print_run_commands,
-    print_run_durations,
-    print_stages,
-    print_verification,
-)
+from fleetrecover.report.console import print_run_commands, print_run_durations, print_stages, print_verification
 from fleetrecover.report.ending import print_ending
 from fleetrecover.report.fit import Cut
 from fleetrecover.report.losses import print_leased_keys, print_plan_losses
@@ -110,7 +105,7 @@ def print_catalogue(out: Console, catalogue: Catalogue, *, verbose: bool = True)
     if not catalogue.rows:
         out.print(_("No snapshots were found."))
     if catalogue.best is None and all(row.is_from_other_cluster for row in catalogue.rows):
-        by_name = _("To restore one on these hosts: `fleetrecover snapshot restore NAME`")
+        by_name = _("To restore one on these hosts: `{restore}`", restore=Ours(("snapshot", "restore", "NAME")))
         print_wrapped(out, by_name if catalogue.rows else RESTORE_FILE_OR_URL)
     if catalogue.best is not None and catalogue.rows:
         best = catalogue.best

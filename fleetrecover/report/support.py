@@ -14,7 +14,7 @@ from typing import Any
 
 from fleetrecover import __version__
 from fleetrecover.errors import InputError
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 from fleetrecover.records.journal import OPERATOR, read_events
 from fleetrecover.records.redact import Redactor, iter_strings, map_strings, without_object_names
 from fleetrecover.report import timeline
@@ -58,7 +58,7 @@ def _read_trace(path: Path) -> list[dict[str, Any]]:
     events = read_events(path)
     # Any other file may hold secrets.
     if not events or events[0].get("event") != "begin":
-        hint = _("write one with `fleetrecover diagnose --trace FILE`")
+        hint = _("write one with `{command}`", command=Ours(("diagnose", "--trace", "FILE")))
         raise InputError(_("{path} is not a trace", path=path), hint=hint)
     return events
 

@@ -7,18 +7,18 @@ On a terminal, prose is wrapped between words with a hanging indent. In a file o
 import re
 import sys
 import textwrap
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from rich.cells import cell_len
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover.language import Translated, format_text, join_text, pad_text, translate
+from fleetrecover.language import Suggestion, Translated, format_text, join_text, pad_text, translate
 from fleetrecover.language.layout import IN_BACKQUOTES, has_wide_chars, translate_table, wrap_wide_text
-from fleetrecover.language.message import expand_line_breaks
-from fleetrecover.report.advice import add_inventory_option, quote_bare_commands
-from fleetrecover.report.commands import is_long_command, is_whole_command, split_off_commands
+from fleetrecover.language.message import map_fields
+from fleetrecover.report.commands import hold_commands, split_off_commands
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.util.text import escape_control_chars
 
@@ -52,10 +52,7 @@ class Row:
 def print_table(out: Console, columns: Sequence[Column], rows: Sequence[Row]) -> None:
     """Print the table within the console's width."""
     columns, rows = translate_table(columns, rows)
-    shown = [
-        Row(tuple(escape_control_chars(cell) for cell in row.cells), row.style, escape_control_chars(row.note))
-        for row in rows
-    ]
+    shown = [Row(tuple(escape_control_chars(cell) for cell in row.cells), row.style, row.note) for row in rows]
     first, below = choose_columns_to_fit(columns, shown, out.width)
     widths = {at: _measure_column_width(columns, shown, at) for at in first}
     if shown:
@@ -124,28 +121,32 @@ def print_wrapped(
     """
     first = translate(first)
     if out.is_terminal:
-        lines = wrap_for_terminal(_translate_for(out, expand_line_breaks(text)), out.width, first, then)
+        lines = wrap_for_terminal(text, out.width, first, then, _inventory_of(out))
     else:
-        lines = [escape_control_chars(first + _translate_for(out, text))]
+        text = map_fields(
+            text, lambda each: each.with_inventory(_inventory_of(out)) if isinstance(each, Suggestion) else each
+        )
+        lines = [escape_control_chars(first + translate(text))]
     _print_lines(out, lines, style, sign)
 
 
 def print_instructions(out: Console, text: str, *, first: str, then: str) -> None:
     """Print advice with each command on a line of its own. A file or pipe gets the same lines, with the prose unwrapped."""
+    held, commands = hold_commands(text, _inventory_of(out))
     # A list without a title begins with a line break of its own.
-    text = quote_bare_commands(_translate_for(out, expand_line_breaks(text))).replace("\n\n", "\n")
+    translated = translate(held).replace("\n\n", "\n")
     width = out.width if out.is_terminal else sys.maxsize
-    _print_lines(out, _lay_out(text, width, translate(first), then, is_whole_command))
+    _print_lines(out, _lay_out(translated, commands, width, translate(first), then))
 
 
-def print_labelled_command(out: Console, label: str, command: str) -> None:
-    """Print a command that is given in backquotes beside its label, without them and unwrapped."""
-    line = translate(pad_text(label, _COMMAND_LABEL)) + _translate_for(out, command).strip("`")
+def print_labelled_command(out: Console, label: str, command: Suggestion) -> None:
+    """Print a command beside its label, unwrapped."""
+    line = translate(pad_text(label, _COMMAND_LABEL)) + str(command.with_inventory(_inventory_of(out)))
     _print_lines(out, [escape_control_chars(line)])
 
 
-def _translate_for(out: Console, text: str) -> str:
-    return Translated(add_inventory_option(translate(text), out.inventory if isinstance(out, SafeConsole) else None))
+def _inventory_of(out: Console) -> Path | None:
+    return out.inventory if isinstance(out, SafeConsole) else None
 
 
 def _print_lines(out: Console, lines: Sequence[str], style: str = "", sign: tuple[str, str] | None = None) -> None:
@@ -157,25 +158,26 @@ def _print_lines(out: Console, lines: Sequence[str], style: str = "", sign: tupl
         out.print(Translated(shown), soft_wrap=True)
 
 
-def wrap_for_terminal(text: str, width: int, first: str, then: str) -> list[str]:
+def wrap_for_terminal(text: str, width: int, first: str, then: str, inventory: Path | None = None) -> list[str]:
     """Return the lines of a message on a terminal. Each item of a list, and each command to paste, begins a line."""
-    return _lay_out(translate(expand_line_breaks(text)), width, first, then, is_long_command)
+    held, commands = hold_commands(text, inventory, only_long=True)
+    return _lay_out(translate(held), commands, width, first, then)
 
 
-def _lay_out(text: str, width: int, first: str, then: str, is_command: Callable[[str], bool]) -> list[str]:
+def _lay_out(text: str, commands: Sequence[Suggestion], width: int, first: str, then: str) -> list[str]:
     """Return the lines of a text. A command is never wrapped, and loses its backquotes, which a shell would evaluate."""
     lines: list[str] = []
     for paragraph in escape_control_chars(text).split("\n"):
         marker = _LIST_MARKER.match(paragraph)
         hanging = then + " " * marker.end() if marker else then
-        for at, fragment in enumerate(split_off_commands(paragraph, is_command)):
-            if not fragment.is_command:
+        for at, (clause, command) in enumerate(split_off_commands(paragraph, commands)):
+            if clause or command is None:
                 indent = hanging if at else then
-                lines += wrap_words(fragment.text, width, indent if lines else first, hanging)
-                continue
+                lines += wrap_words(clause, width, indent if lines else first, hanging)
             if not lines and first.strip():
                 lines.append(first.rstrip())
-            lines.append(hanging + GAP + fragment.text)
+            if command is not None:
+                lines.append(hanging + GAP + escape_control_chars(str(command)))
     return [line.rstrip() for line in lines]
 
 

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, DataDir
+from fleetrecover.language import Local
 from fleetrecover.runtime.base import ManualCommands
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR
 from fleetrecover.shell.paths import DEFAULT_DATA
@@ -300,24 +301,24 @@ def kubeadm_join_options(address: str) -> str:
     return join(("--control-plane", "--certificate-key", "KEY", "--apiserver-advertise-address", address))
 
 
-def rke_rotate_certificates() -> str:
+def rke_rotate_certificates() -> Local:
     """Have RKE issue new certificates from the same CA; typed where cluster.yml is."""
-    return "rke cert rotate"
+    return Local("rke cert rotate")
 
 
-def rke_up() -> str:
+def rke_up() -> Local:
     """Reconcile an RKE cluster with cluster.yml; typed where that file is.
 
     Print it only while a quorum of the listed hosts has data. RKE starts a listed host that has none with
     `--initial-cluster-state=new`, and a majority of such hosts forms an empty cluster. It knows a host by its address,
     and replaces one whose address has changed, for which the others need a quorum.
     """
-    return "rke up"
+    return Local("rke up")
 
 
-def rke_restore_snapshot(name: str) -> str:
+def rke_restore_snapshot(name: str) -> Local:
     """Have RKE restore `NAME.zip` and rebuild the cluster; typed where cluster.yml is. It accepts hosts at new addresses."""
-    return join(("rke", "etcd", "snapshot-restore", "--name", name))
+    return Local(join(("rke", "etcd", "snapshot-restore", "--name", name)))
 
 
 def receive_private_file(file_name: str) -> str:
@@ -338,11 +339,11 @@ def place_rke_snapshot(file_name: str) -> str:
 RKE_STATE_FILE = "cluster.rkestate"
 
 
-def rename_rke_state() -> str:
+def rename_rke_state() -> Local:
     """Give RKE's state file in the current directory a name that no file has, however often this is typed."""
-    return f'mv {RKE_STATE_FILE} "$(mktemp {RKE_STATE_FILE}.before-XXXXXX)"'
+    return Local(f'mv {RKE_STATE_FILE} "$(mktemp {RKE_STATE_FILE}.before-XXXXXX)"')
 
 
-def extract_rke_state(archive: str) -> str:
+def extract_rke_state(archive: str) -> Local:
     """Write RKE's state file from a zip into the current directory, with its stored mode, unless one is there."""
-    return join(("unzip", "-n", archive, RKE_STATE_FILE))
+    return Local(join(("unzip", "-n", archive, RKE_STATE_FILE)))

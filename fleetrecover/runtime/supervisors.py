@@ -165,7 +165,7 @@ def _manager_from_supervisor(starter: Supervisor, container: Container) -> Manag
     )
 
 
-OFF = _("comments out that line; once the cluster is healthy, `fleetrecover diagnose` shows how to restore it")
+OFF = _("comments out that line; once the cluster is healthy, `{diagnose}` shows how to restore it")
 
 
 def _disable_cron_line_command(file: str, line: str, word: str) -> str:

@@ -62,7 +62,7 @@ class ServiceDefinitions:
         """Return why k3s and RKE2 cannot be started as a joiner: they add their member themselves."""
         own = self.within(definition)
         return (
-            _("{distribution} joins only a cluster that has quorum: run `fleetrecover recover` again", distribution=own)
+            _("{distribution} joins only a cluster that has quorum: run `{plain_recover}` again", distribution=own)
             if own
             else ""
         )

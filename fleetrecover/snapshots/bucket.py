@@ -29,12 +29,7 @@ from fleetrecover.shell.schedule import sidecar_path
 from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.bucket_search import BucketSearch
 from fleetrecover.snapshots.copies import S3, SnapshotCopy, SnapshotState
-from fleetrecover.snapshots.store import (
-    StoreError,
-    fetch_and_inspect,
-    fetch_and_unpack_copy,
-    is_snapshot_name,
-)
+from fleetrecover.snapshots.store import StoreError, fetch_and_inspect, fetch_and_unpack_copy, is_snapshot_name
 from fleetrecover.snapshots.transfer import Content, Obtained, Progress, ignore_progress
 from fleetrecover.snapshots.verified import VerifiedSnapshots
 from fleetrecover.util.secrets import register_secrets
@@ -56,7 +51,7 @@ _ERRORS = {
     "AccessDenied": (_("access is denied"), _("{keys}, and the bucket's policy", keys=_KEYS)),
     "403": (_("access is denied"), _("{keys}, and the bucket's policy", keys=_KEYS)),
     "NoSuchBucket": (_("the bucket does not exist"), _SETTINGS),
-    "NoSuchKey": (_("there is no such object"), _("`fleetrecover snapshot list` shows the bucket's snapshots")),
+    "NoSuchKey": (_("there is no such object"), _("`{snapshot_list}` shows the bucket's snapshots")),
     "RequestTimeTooSkewed": (_("the server rejects this machine's time"), _("set the clock")),
 }
 """The cause and the hint for an S3 error code. The server's own text is never shown, because it can quote credentials."""

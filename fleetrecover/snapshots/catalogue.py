@@ -141,7 +141,7 @@ def select_snapshot(catalogue: Catalogue, wanted: str) -> SnapshotRow:
                 state=row.state.value,
                 reason=row.first_copy.reason or row.first_copy.location,
             ),
-            hint=_("`fleetrecover snapshot list` shows which snapshots are intact"),
+            hint=_("`{snapshot_list}` shows which snapshots are intact"),
         )
     return max(whole, key=lambda row: (not row.is_from_other_cluster, row.revision, row.time))
 
@@ -153,4 +153,4 @@ def _suggest_similar_names(catalogue: Catalogue, name: str) -> str:
     near = difflib.get_close_matches(name, [*known, *(strip_archive_suffix(each) for each in known)], n=3)
     if near:
         return _("did you mean {suggestion}?", suggestion=join_text(_(" or "), dict.fromkeys(near)))
-    return _("`fleetrecover snapshot list` shows the available snapshots")
+    return _("`{snapshot_list}` shows the available snapshots")

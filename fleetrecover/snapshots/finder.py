@@ -258,11 +258,10 @@ def _no_intact_snapshot_error(found: Catalogue) -> InputError | Refused:
     if any(row.is_from_other_cluster for row in found.rows):
         return InputError(
             _("no intact snapshot has a member with this cluster's ids or addresses"),
-            hint=_("to restore onto new hosts, give a name from `fleetrecover snapshot list`"),
+            hint=_("to restore onto new hosts, give a name from `{snapshot_list}`"),
         )
     return InputError(
-        _("there is no snapshot called {name}", name=LATEST),
-        hint=_("`fleetrecover snapshot list` shows the available snapshots"),
+        _("there is no snapshot called {name}", name=LATEST), hint=_("`{snapshot_list}` shows the available snapshots")
     )
 
 
@@ -278,6 +277,6 @@ def _unlisted_hosts_error(problems: Sequence[tuple[str, str]]) -> Refused:
         ),
         hint=_(
             "fix that, and run the same command again. To do without that host's snapshots, choose one from "
-            "`fleetrecover snapshot list`, and give it as NAME@NODE"
+            "`{snapshot_list}`, and give it as NAME@NODE"
         ),
     )

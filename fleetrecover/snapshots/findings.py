@@ -5,8 +5,7 @@ from collections.abc import Callable
 from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import SNAPSHOT_INSTEAD
-from fleetrecover.diagnosis.suggestions import Rerun, render_advice
-from fleetrecover.language import N_, _, pluralize
+from fleetrecover.language import N_, Rerun, _, pluralize
 from fleetrecover.snapshots.catalogue import Catalogue, LatestData, describe_listing_problems
 from fleetrecover.snapshots.copies import SnapshotRow, SnapshotState
 from fleetrecover.snapshots.latest import Latest, find_latest
@@ -68,7 +67,7 @@ NOTHING_TO_RESTORE = NO_SNAPSHOT.with_wording(
 
 _ONLY_FOREIGN = NOTHING_TO_RESTORE.with_wording(
     N_("no WAL is readable, and no intact snapshot has a member with this cluster's ids or addresses"),
-    N_("`fleetrecover snapshot list` shows the snapshots of other members"),
+    N_("`{snapshot_list}` shows the snapshots of other members"),
 )
 
 RESTORE_INSTEAD = FindingType(
@@ -146,7 +145,7 @@ def _judge_listed_snapshots(catalogue: Catalogue, latest: Latest | None, *, log_
         nothing = NOTHING_TO_RESTORE if len(own) == len(catalogue.rows) else _ONLY_FOREIGN
         return None if log_readable else nothing.build_finding(None)
     row = latest.row
-    restore = render_advice("to restore it, run `{restore}`", restore=build_plain_restore_command(row.names[0]))
+    restore = _("to restore it, run `{restore}`", restore=build_plain_restore_command(row.names[0]))
     if not log_readable:
         if (newer := _newer_database_finding(row, catalogue.best)) is not None:
             return newer

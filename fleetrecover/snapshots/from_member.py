@@ -64,7 +64,7 @@ class MemberFetcher:
         if not size:
             raise InputError(
                 _("{path}: there is no such file", path=wanted),
-                hint=_("`fleetrecover diagnose` shows which members still have data, and where"),
+                hint=_("`{diagnose}` shows which members still have data, and where"),
             )
         for __ in range(_ATTEMPTS):
             try:

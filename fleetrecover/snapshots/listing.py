@@ -270,7 +270,7 @@ def snapshot_name_from_path(catalogue: Catalogue, name_or_path: str, directory: 
     if not any(_is_path_of_snapshot(path, file, directory) for file in here):
         raise InputError(
             _("{path}: there is no such file here or on the nodes", path=name_or_path),
-            hint=_("`fleetrecover snapshot list` shows what is on the nodes. Pass a snapshot's name without the path"),
+            hint=_("`{snapshot_list}` shows what is on the nodes. Pass a snapshot's name without the path"),
         )
     return f"{match}@{node}" if node else match
 

@@ -260,7 +260,7 @@ def plan_pruning(
     if not survey.healthy_nodes:
         raise Refused(
             _("the cluster has no quorum, so any snapshot may be needed; nothing was removed"),
-            hint=_("recover the cluster first: `fleetrecover recover`"),
+            hint=_("recover the cluster first: `{plain_recover}`"),
         )
     away = [node.name for node in survey.nodes if not node.reachable]
     if away:
@@ -390,7 +390,7 @@ def select_expired_uploads(
                     path=latest.path,
                     state=latest.state.value,
                 ),
-                hint=_("upload a new one first: `fleetrecover snapshot save`"),
+                hint=_("upload a new one first: `{snapshot_save}`"),
             )
     return _spare_last_before_wipes(pruning, lambda __: bucket)
 

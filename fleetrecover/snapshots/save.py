@@ -18,14 +18,7 @@ from fleetrecover.checks.snapshots import V2_KEYS_UNSAVED
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
-from fleetrecover.errors import (
-    CommandFailed,
-    FormatError,
-    InputError,
-    Refused,
-    RemoteError,
-    StoppedPartWay,
-)
+from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused, RemoteError, StoppedPartWay
 from fleetrecover.etcd.config import parse_bool_flag
 from fleetrecover.facts import EtcdStatus, NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text
@@ -93,12 +86,12 @@ def choose_source_member(survey: Survey, member_name: str | None = None) -> Node
         if not asked:
             raise Refused.with_nothing_changed(
                 _("{node} has no running voter that can provide a snapshot", node=member_name),
-                hint=_("`fleetrecover diagnose` shows why"),
+                hint=_("`{diagnose}` shows why"),
             )
     if not asked:
         raise Refused(
             _("no running etcd can provide a snapshot; nothing was changed"),
-            hint=_("`fleetrecover survey` shows why; to bring the cluster back: `fleetrecover recover`"),
+            hint=_("`{survey}` shows why; to bring the cluster back: `{plain_recover}`"),
         )
 
     def rank_member(node: NodeFacts) -> tuple[bool, int, bool]:
@@ -340,7 +333,7 @@ def take_and_download_snapshot(
                 ),
                 hint=AUTH_ENABLED.advice
                 if node.is_healthy
-                else _("a login needs quorum, so run `fleetrecover recover` first"),
+                else _("a login needs quorum, so run `{plain_recover}` first"),
             )
         raise CommandFailed(node.name, format_text("snapshot save: {}", reason), exit_code=result.exit_code)
     try:

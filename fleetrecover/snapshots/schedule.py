@@ -49,7 +49,7 @@ LATE = 2.5
 """A schedule is reported as late after this many intervals without a good snapshot."""
 OUTDATED = _(
     "an earlier release installed the schedule, and it can delete snapshots too early. To update it with the same "
-    "options, run `fleetrecover snapshot schedule`"
+    "options, run `{snapshot_schedule}`"
 )
 
 
@@ -85,7 +85,7 @@ def install_schedules(
     survey = take_survey(fleet, transport, logs=False)
     nodes = {node.name: node for node in survey.nodes if node.is_accessible}
     if not nodes:
-        raise Refused(_("no node can be reached; nothing was changed"), hint=_("`fleetrecover survey` shows why"))
+        raise Refused(_("no node can be reached; nothing was changed"), hint=_("`{survey}` shows why"))
     require_snapshot_dir_access(fleet, transport)
     before = [row for row in query_schedule_statuses(fleet, transport, survey) if survey.node(row.node).reachable]
     _require_own_schedules(before)
@@ -112,10 +112,10 @@ def install_schedules(
     if looping := [name for name, scheduler in found.items() if scheduler == LOOP]:
         events.note(
             ngettext(
-                "{hosts} has neither systemd nor cron, so a background loop takes the snapshots. After each "
-                "reboot, run `fleetrecover snapshot schedule` again",
-                "{hosts} have neither systemd nor cron, so a background loop takes the snapshots. After each "
-                "reboot, run `fleetrecover snapshot schedule` again",
+                "{hosts} has neither systemd nor cron, so a background loop takes the snapshots. After each reboot, "
+                "run `{snapshot_schedule}` again",
+                "{hosts} have neither systemd nor cron, so a background loop takes the snapshots. After each reboot, "
+                "run `{snapshot_schedule}` again",
                 len(looping),
                 hosts=", ".join(looping),
             )
@@ -159,8 +159,8 @@ def _require_own_schedules(rows: Sequence[ScheduleRow]) -> None:
             raise Refused.with_nothing_changed(
                 format_text("{}: {}", row.node, row.note),
                 hint=_(
-                    "a host has one schedule. Change it with the other cluster's inventory. To back up this cluster too, "
-                    "run `fleetrecover snapshot save` from cron on this machine"
+                    "a host has one schedule. Change it with the other cluster's inventory. To back up this cluster "
+                    "too, run `{snapshot_save}` from cron on this machine"
                 ),
             )
 
@@ -274,7 +274,7 @@ def query_schedule_statuses(
     rows = [
         _judge_installed_schedule(survey, row) for row in rows if row.installed or row.node not in survey.without_etcd
     ]
-    missing = _("the other members have a schedule, but this one has none; run `fleetrecover snapshot schedule`")
+    missing = _("the other members have a schedule, but this one has none; run `{snapshot_schedule}`")
     lacking = hosts_without_schedule(rows)
     return tuple(replace(row, problem=row.note or missing) if row.node in lacking else row for row in rows)
 
@@ -316,7 +316,7 @@ def _judge_installed_schedule(survey: Survey, row: ScheduleRow) -> ScheduleRow:
     problem = describe_schedule_problem(status)
     if posixpath.normpath(status.directory) != posixpath.normpath(survey.fleet.etcd.snapshots):
         problem = problem or _(
-            "it saves to {directory}, which is not the inventory's directory; run `fleetrecover snapshot schedule` again",
+            "it saves to {directory}, which is not the inventory's directory; run `{snapshot_schedule}` again",
             directory=status.directory,
         )
     advice = ""
@@ -329,8 +329,8 @@ def _judge_installed_schedule(survey: Survey, row: ScheduleRow) -> ScheduleRow:
     note = OUTDATED if status.version < SCRIPT_VERSION else ""
     if run := find_run_pausing_retention(survey.node(row.node), status):
         paused = _(
-            "retention is paused, and no snapshot is deleted while run {run} is unfinished. `fleetrecover diagnose` shows "
-            "how to finish or undo it",
+            "retention is paused, and no snapshot is deleted while run {run} is unfinished. `{diagnose}` shows how to "
+            "finish or undo it",
             run=run,
         )
         problem = join_text("; ", filter(None, (paused, problem)))
@@ -362,15 +362,15 @@ def describe_schedule_problem(status: ScheduleStatus) -> str:
     if not status.installed:
         return ""
     if not status.means:
-        return _("the script is installed, but nothing runs it; run `fleetrecover snapshot schedule` again")
+        return _("the script is installed, but nothing runs it; run `{snapshot_schedule}` again")
     if status.outcome == "failed":
         return _(
             "{message} ({failures} in a row); nothing was removed", message=status.message, failures=status.failures
         )
     if 0 < status.revision < status.most:  # only an earlier release's script pauses
         return _(
-            "pruning is paused: etcd is {behind:,} revisions behind a saved snapshot, so it was wiped, restored or rolled "
-            "back. Check with `fleetrecover diagnose`. If this is expected, run `fleetrecover snapshot schedule` again",
+            "pruning is paused: etcd is {behind:,} revisions behind a saved snapshot, so it was wiped, restored or "
+            "rolled back. Check with `{diagnose}`. If this is expected, run `{snapshot_schedule}` again",
             behind=status.most - status.revision,
         )
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):

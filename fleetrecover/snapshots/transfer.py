@@ -264,7 +264,7 @@ def require_restorable(obtained: Obtained) -> Obtained:
                 source=obtained.source,
                 reason=obtained.content.reason,
             ),
-            hint=_("choose another snapshot: `fleetrecover snapshot list` shows the state of each"),
+            hint=_("choose another snapshot: `{snapshot_list}` shows the state of each"),
         )
     return obtained
 

@@ -10,13 +10,12 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.apply.events import Events
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import FormatError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, snapshot, wal
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.salvage import LogFiles, UnbrokenLog, read_unbroken_log
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Rerun, _, format_text, join_text
 from fleetrecover.model import Transport
 from fleetrecover.shell import probes
 from fleetrecover.shell.history import read_file_times

@@ -47,12 +47,12 @@ def match_run_id(wanted: str, runs: Collection[str], *, where: str) -> str:
     if not known and wanted == LAST:
         raise InputError(
             _("--last: there is no run {location}", location=where),
-            hint=_("`fleetrecover runs` lists the runs that this workstation has seen"),
+            hint=_("`{runs}` lists the runs that this workstation has seen"),
         )
     if not known:
         raise InputError(
             _("run {run} is not known: there is no run {location}", run=wanted, location=where),
-            hint=_("`fleetrecover runs` lists them"),
+            hint=_("`{runs}` lists them"),
         )
     if wanted == LAST:
         return known[-1]
@@ -76,7 +76,7 @@ def match_run_id(wanted: str, runs: Collection[str], *, where: str) -> str:
     near = ", ".join(find_similar_run_ids(wanted, known))
     raise InputError(
         _("run {run} is not known {location}", run=wanted, location=where),
-        hint=_("closest matches: {suggestion}; `fleetrecover runs` lists them all", suggestion=near),
+        hint=_("closest matches: {suggestion}; `{runs}` lists them all", suggestion=near),
     )
 
 

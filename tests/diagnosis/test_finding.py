@@ -15,7 +15,8 @@ from fleetrecover.diagnosis.finding import (
     sort_by_severity,
 )
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
-from fleetrecover.diagnosis.suggestions import Rerun, add_dead_to_commands, recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.suggestions import add_dead_to_commands, recover_command_with_survivor
+from fleetrecover.language import Rerun, _
 from fleetrecover.next_steps import as_advice
 from tests.sources import modules_of
 
@@ -59,11 +60,9 @@ def test_every_type_names_a_check_and_remedies_that_exist():
 
 
 def test_dead_hosts_are_added_to_suggested_commands_only():
-    nested = render_advice("`{recover}`", recover=recover_command_with_survivor("n1"))
+    nested = _("`{recover}`", recover=recover_command_with_survivor("n1"))
     declared = Rerun(("recover",), ("n2",))
-    advice = render_advice(
-        "{first}, `{recover}` or `{other}`; {log}", first=nested, other=declared, log="`fleetrecover recover`"
-    )
+    advice = _("{first}, `{recover}` or `{other}`; {log}", first=nested, other=declared, log="`fleetrecover recover`")
     assert add_dead_to_commands(as_advice(advice), ("old host",)).text == (
         "`fleetrecover recover --survivor n1 --dead 'old host'`, `fleetrecover recover --dead 'old host'` or "
         "`fleetrecover recover --dead n2`; `fleetrecover recover`"

@@ -13,17 +13,18 @@ from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.diagnosis.rules.members import MEMBER_RETURNED
 from fleetrecover.diagnosis.rules.reachability import ADDRESS_GONE, NO_SURVIVOR
 from fleetrecover.diagnosis.rules.replicas import NO_DATABASE
-from fleetrecover.diagnosis.suggestions import Rerun, render_advice, then_recover
+from fleetrecover.diagnosis.suggestions import then_recover
 from fleetrecover.endings.conclusion import mark_diagnosis_blocked
 from fleetrecover.endings.next import decide_steps_after_checks
 from fleetrecover.endings.triage import end_with_diagnosis
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Problem
+from fleetrecover.language import Rerun, _
 from fleetrecover.next_steps import as_advice
 from tests.golden.fleets import lost, serving, wiped_last
 from tests.planning.builders import with_node
 
-RESTORE = render_advice("`{restore}`", restore=Rerun(("snapshot", "restore", "nightly")))
+RESTORE = _("`{restore}`", restore=Rerun(("snapshot", "restore", "nightly")))
 LOOPS = CRASH_LOOP.build_finding("n3", instance="container etcd", exit_code="", logs="ssh n3 docker logs etcd")
 
 
@@ -112,9 +113,7 @@ def test_a_restore_that_cures_the_exit_comes_before_its_log_and_replaces_recover
     assert ending_of(lost(wiped=0), LOOPS, exits, missing).advice.step_texts == [RESTORE]
 
 
-@pytest.mark.parametrize(
-    ("advice", "is_first"), [("look at the data", True), (render_advice("run `{recover}`"), False)]
-)
+@pytest.mark.parametrize(("advice", "is_first"), [("look at the data", True), (_("run `{recover}`"), False)])
 def test_a_snapshot_comes_first_only_if_the_cause_offers_no_command(advice, is_first):
     snapshot = Finding(Severity.WARNING, None, SNAPSHOT_INSTEAD, "there is a snapshot", as_advice(RESTORE))
     ending = blocked_by(error(None, NO_SURVIVOR.code, "no WAL", advice), snapshot)

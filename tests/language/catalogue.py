@@ -16,7 +16,7 @@ from fleetrecover.language import pluralize
 PACKAGE = Path(__file__).parents[2] / "fleetrecover"
 PO = PACKAGE / "language" / "zh.po"
 MO = PO.with_suffix(".mo")
-KEYWORDS = {"_": None, "N_": None, "render_advice": None, "ngettext": (1, 2), "NN_": (1, 2)}
+KEYWORDS = {"_": None, "N_": None, "ngettext": (1, 2), "NN_": (1, 2)}
 
 
 def extract_implicit(

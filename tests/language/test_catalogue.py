@@ -11,6 +11,7 @@ import pytest
 from babel.messages import Catalog
 
 from fleetrecover import errors
+from fleetrecover.language.commands import COMMON_COMMANDS
 from fleetrecover.language.message import Placeholder, parse_template
 from tests.language.builders import english_in
 from tests.language.catalogue import KEYWORDS, MO, PACKAGE, compiled, extracted, forms, translations, untranslated
@@ -19,6 +20,10 @@ from tests.sources import all_nodes
 pytestmark = pytest.mark.long
 
 COMMAND = re.compile(r"`[^`]*`")
+WHOLE_COMMAND = re.compile(r"(fleetrecover|fab|rke|kubectl) |(ssh|systemctl) \S+ |[a-z]\S*( \S+){3}")
+"""What begins a command that can be typed. Fewer words of another program only name something."""
+PASS_TEMPLATES_ON = ("language/message.py", "diagnosis/finding.py")
+"""The modules whose calls are given a template that is marked somewhere else."""
 
 
 @pytest.fixture(scope="module")
@@ -83,29 +88,52 @@ def test_every_gettext_call_has_a_literal_template_that_babel_finds(
         f"{name}:{call.lineno}"
         for name, module in modules.items()
         for call in calls(module, *KEYWORDS)
-        if getattr(call.args[0], "value", None) not in known and not _passes_a_template_on(name, call)
+        if getattr(call.args[0], "value", None) not in known and name not in PASS_TEMPLATES_ON
     ]
     assert not missed
 
 
-def _passes_a_template_on(module: str, call: ast.Call) -> bool:
-    """Return whether the call is given a template that is marked somewhere else."""
-    if call.func.id == "render_advice":
-        return not isinstance(call.args[0], ast.Constant | ast.JoinedStr)
-    return module in ("language/message.py", "diagnosis/finding.py")
-
-
 def test_every_message_is_given_its_fields(modules: dict[str, list[ast.AST]]) -> None:
-    """A missing field raises KeyError, perhaps only on a rare error path."""
-    wrong = [
-        f"{name}:{call.lineno}"
-        for name, module in modules.items()
-        for call in calls(module, "_", "ngettext")
-        if isinstance(call.args[0], ast.Constant)
-        and {each.name for template in call.args[:2] for each in placeholders(template.value)}
-        != {keyword.arg for keyword in call.keywords}
-    ]
+    """A missing field raises KeyError, perhaps only on a rare error path. A common command must not stand in for it."""
+    wrong = []
+    for name, module in modules.items():
+        for call in calls(module, "_", "ngettext"):
+            templates = literal_templates(call)
+            named = {each.name for template in templates for each in placeholders(template)}
+            common = {each for each in COMMON_COMMANDS if any(f"`{{{each}}}`" in template for template in templates)}
+            given = {keyword.arg for keyword in call.keywords}
+            if templates and named != given | common:
+                wrong.append(f"{name}:{call.lineno}")
     assert not wrong
+
+
+def literal_templates(call: ast.Call) -> list[str]:
+    return [each.value for each in call.args[:2] if isinstance(each, ast.Constant)]
+
+
+def test_no_template_has_a_whole_command_in_backquotes(modules: dict[str, list[ast.AST]]) -> None:
+    """It would get no line of its own, no `--inventory` and no `argv`. The help of an option is no advice."""
+    spelled = []
+    for name, module in modules.items():
+        helps = [each.value for each in module if isinstance(each, ast.keyword) and each.arg == "help"]
+        helps += [each.value for each in module if isinstance(each, ast.Assign) and is_named_help(each.targets[0])]
+        for call in calls(module, *KEYWORDS, "format_text"):
+            if call not in helps and any(map(spells_a_command, literal_templates(call))):
+                spelled.append(f"{name}:{call.lineno}")
+    assert not spelled
+
+
+def is_named_help(target: ast.expr) -> bool:
+    return getattr(target, "id", "").endswith("HELP")
+
+
+def spells_a_command(template: str) -> bool:
+    return any(WHOLE_COMMAND.match(span.strip("`")) for span in COMMAND.findall(template))
+
+
+@pytest.mark.parametrize("span", ["fleetrecover undo {run}", "fab plan", "ssh -v {route}", "nc -vz {address} {port}"])
+def test_a_spelled_command_is_noticed(span: str) -> None:
+    assert spells_a_command(f"run `{span}`")
 
 
 def test_errors_findings_and_layouts_have_no_unmarked_sentence(modules: dict[str, list[ast.AST]]) -> None:

@@ -9,14 +9,15 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.suggestions import add_dead_to_commands, recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.suggestions import add_dead_to_commands, recover_command_with_survivor
 from fleetrecover.endings.conclusion import check_remedy_by_planning, drop_recover_promises, update_diagnosis_from_plan
+from fleetrecover.language import _
 from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.plan import Plan
 from tests.planning.builders import stopped_survey, with_node
 
 AUTH = Finding(Severity.ERROR, None, "auth-enabled", "authentication is on")
-PROMISE = render_advice("`{recover}` does it")
+PROMISE = _("`{recover}` does it")
 MENDS = "`recover` fixes this too, once nothing blocks the recovery"
 
 
@@ -65,7 +66,7 @@ def test_advice_to_run_recover_is_kept_only_if_recover_would_act(
         ("force-flag", add_dead_to_commands(as_advice(PROMISE), ("a", "b")), MENDS),
         (
             "force-flag",
-            render_advice("`{recover}` does it", recover=recover_command_with_survivor("a")),
+            _("`{recover}` does it", recover=recover_command_with_survivor("a")),
             "`fleetrecover recover --survivor a` does it",
         ),
         ("leftover-container", "remove it by hand", "remove it by hand"),

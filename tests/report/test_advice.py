@@ -6,45 +6,58 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.report.advice import add_inventory_option
-from fleetrecover.report.tables import print_wrapped
+from fleetrecover.language import FabTask, Local, Ours, Rerun, _, format_commands
+from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
 from fleetrecover.report.terminal import SafeConsole
 from tests.terminal import commands_in
 
 
+def printed(text, inventory):
+    out = SafeConsole(file=StringIO())
+    out.inventory = inventory
+    print_wrapped(out, text)
+    return out.file.getvalue().removesuffix("\n")
+
+
 @pytest.mark.parametrize(
-    "text",
+    "command",
     [
-        "run `fleetrecover recover --dead 'old host'{}`, then `fleetrecover verify{}`",
-        "`fleetrecover undelete --prefix '/a`b; c'\"'\"'d'{}` brings it back",
-        "next: `fab member-add --host n2{}`",
-        "finish the undo first: fleetrecover undo ce62{}",
-        "请先完成回滚：fleetrecover undo ce62{}",
-        "make a new plan: fleetrecover plan{}; to change the plan, use --survivor",
+        Rerun(("recover",), ("old host",)),
+        Ours(("undelete", "--prefix", "/a`b; c'd")),
+        Ours(("undo",)),
+        FabTask(("member-add", "--host", "n2")),
     ],
 )
-def test_a_command_on_the_cluster_ends_with_the_inventory_only_if_one_was_typed(text):
-    plain = text.replace("{}", "")
-    assert add_inventory_option(plain, Path("my prod.toml")) == text.replace("{}", " --inventory 'my prod.toml'")
-    assert add_inventory_option(plain, None) == plain
+def test_a_command_on_the_cluster_ends_with_the_inventory_only_if_one_was_typed(command):
+    text = _("run `{command}`, then `{verify}`", command=command)
+    option = "--inventory 'my prod.toml'"
+    assert printed(text, Path("my prod.toml")) == f"run `{command} {option}`, then `fleetrecover verify {option}`"
+    assert printed(text, None) == text
 
 
 @pytest.mark.parametrize(
     "text",
     [
-        "`fleetrecover diagnose --inventory other.toml`",
-        "see `fleetrecover recover --help` or `fab --list`",
-        "`fleetrecover lab down`, `fleetrecover init --from HOST`, `fleetrecover runs`",
+        format_commands(Ours(("diagnose", "--inventory", "other.toml"))),
+        format_commands(Ours(("recover", "--help")), Local("fab --list")),
+        format_commands(Ours(("lab", "down")), Ours(("init", "--from", "HOST")), Ours(("runs",))),
         "n1: fleetrecover checks nothing there",
     ],
 )
 def test_prose_and_commands_that_need_no_inventory_stay_as_they_are(text):
-    assert add_inventory_option(text, "prod.toml") == text
+    assert printed(text, Path("prod.toml")) == text
 
 
 def test_a_command_that_the_option_makes_longer_than_a_line_can_be_pasted():
     out = SafeConsole(file=StringIO(), force_terminal=True, color_system=None, width=50, height=24)
     out.inventory = Path("/etc/fleetrecover/[all] clusters/prod.toml")
-    print_wrapped(out, "then run `fleetrecover recover`")
+    print_wrapped(out, _("then run `{recover}`"))
     [command] = commands_in(out.file.getvalue())
     assert shlex.split(command) == ["fleetrecover", "recover", "--inventory", str(out.inventory)]
+
+
+def test_a_command_in_the_note_of_a_row_has_the_inventory():
+    out = SafeConsole(file=StringIO())
+    out.inventory = Path("prod.toml")
+    print_table(out, [Column("node")], [Row(("n1",), note=_("run `{snapshot_schedule}` again"))])
+    assert "`fleetrecover snapshot schedule --inventory prod.toml`" in out.file.getvalue()

@@ -5,13 +5,14 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.endings.triage import Ending
-from fleetrecover.language import _, set_language
+from fleetrecover.language import FabTask, Local, Ours, _, set_language
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
 from fleetrecover.next_steps import Advice, NextStep, as_advice
 from fleetrecover.report.ending import print_ending
 from tests.report.builders import Screen
 
 LONG = "ssh 10.0.0.1 \"docker stop -t 30 etcd && mv /var/lib/etcd/member /var/lib/etcd/member.copy && echo 'a  b'\""
+TASKS = {name: FabTask((name,)) for name in ("fence", "reset", "join", "plan")} | {"undo": FabTask(("undo", "r1"))}
 
 
 def lines_of(advice, *, terminal=True, width=80):
@@ -25,20 +26,23 @@ def lines_of(advice, *, terminal=True, width=80):
 @pytest.mark.parametrize(
     ("advice", "lines"),
     [
-        ("if powered off: `fab fence`", ["Next: if powered off:", "    fab fence"]),
-        ("`fab fence` stops etcd. Then wait", ["Next: this command stops etcd:", "    fab fence", "  Then wait"]),
-        ("wait. `fab join` adds it", ["Next: wait. This command adds it:", "    fab join"]),
-        ("run `fab fence` and `fab reset`", ["Next: run:", "    fab fence", "  and:", "    fab reset"]),
-        ("`fab fence`, `fab reset`, then wait", ["Next:", "    fab fence", "    fab reset", "  then wait"]),
-        ("Or roll back: `fab undo r1` (it is safe)", ["Next: Or roll back (it is safe):", "    fab undo r1"]),
-        ("rebuild it (steps: `fab plan`).", ["Next: rebuild it (steps):", "    fab plan"]),
-        ("On each:\n  n1: run `fab join`", ["Next: On each:", "    n1: run:", "      fab join"]),
-        ("make a new plan: fleetrecover plan", ["Next: make a new plan:", "    fleetrecover plan"]),
+        (_("if powered off: `{fence}`", **TASKS), ["Next: if powered off:", "    fab fence"]),
+        (
+            _("`{fence}` stops etcd. Then wait", **TASKS),
+            ["Next: this command stops etcd:", "    fab fence", "  Then wait"],
+        ),
+        (_("wait. `{join}` adds it", **TASKS), ["Next: wait. This command adds it:", "    fab join"]),
+        (_("run `{fence}` and `{reset}`", **TASKS), ["Next: run:", "    fab fence", "  and:", "    fab reset"]),
+        (_("`{fence}`, `{reset}`, then wait", **TASKS), ["Next:", "    fab fence", "    fab reset", "  then wait"]),
+        (_("Or roll back: `{undo}` (it is safe)", **TASKS), ["Next: Or roll back (it is safe):", "    fab undo r1"]),
+        (_("rebuild it (steps: `{plan}`).", **TASKS), ["Next: rebuild it (steps):", "    fab plan"]),
+        (_("On each:\n  n1: run `{join}`", **TASKS), ["Next: On each:", "    n1: run:", "      fab join"]),
+        (_("make a new plan: {plan}", plan=Ours(("plan",))), ["Next: make a new plan:", "    fleetrecover plan"]),
         ("set `sudo = true`; `recover` asks", ["Next: set `sudo = true`; `recover` asks"]),
-        ("the same `fleetrecover snapshot restore` again", ["Next: the same `fleetrecover snapshot restore` again"]),
+        (_("the same `{snapshot_restore}` again"), ["Next: the same `fleetrecover snapshot restore` again"]),
         (join_paragraphs(["Wait.", format_numbered_steps("", ["a", "b"])]), ["Next: Wait.", "  1. a", "  2. b"]),
         (
-            format_numbered_steps("", ["start n2", "run `rke up`"]),
+            format_numbered_steps("", ["start n2", _("run `{up}`", up=Local("rke up"))]),
             ["Next:", "  1. start n2", "  2. run:", "       rke up"],
         ),
     ],
@@ -49,13 +53,14 @@ def test_a_terminal_and_a_pipe_get_the_same_lines(advice, lines, terminal):
 
 @pytest.mark.parametrize("width", [20, 44, 80])
 def test_a_command_is_never_wrapped(width):
-    assert f"    {LONG}" in lines_of(f"move the copy away: `{LONG}`", width=width)
+    assert f"    {LONG}" in lines_of(_("move the copy away: `{move}`", move=Local(LONG)), width=width)
 
 
 def test_a_command_that_needs_an_argument_stays_in_its_sentence_with_an_inventory_too():
     screen = Screen(200)
     screen.out.inventory = Path("a.toml")
-    print_ending(screen.out, Ending(cause="", advice=as_advice("`fleetrecover verify`, or `fleetrecover undo` first")))
+    advice = as_advice(_("`{verify}`, or `{undo}` first", undo=Ours(("undo",))))
+    print_ending(screen.out, Ending(cause="", advice=advice))
     assert screen.lines[2:] == [
         "    fleetrecover verify --inventory a.toml",
         "  or `fleetrecover undo --inventory a.toml` first",
@@ -70,7 +75,7 @@ def test_facts_come_before_next_wherever_the_advice_has_them():
 
 def test_several_steps_are_numbered():
     screen = Screen(80)
-    print_ending(screen.out, Ending(cause="down", advice=as_advice("run `fab fence`", "wait")))
+    print_ending(screen.out, Ending(cause="down", advice=as_advice(_("run `{fence}`", **TASKS), "wait")))
     assert screen.lines[2:] == ["Next:", "  1. run:", "       fab fence", "  2. wait"]
 
 
@@ -88,7 +93,7 @@ def test_warnings_stand_before_the_steps_and_what_can_wait_after_them():
 
 
 def test_chinese_has_the_same_layout():
-    advice = _("`{recover}` repairs it, with no reset", recover="fleetrecover recover")
+    advice = _("`{recover}` repairs it, with no reset")
     set_language("zh")
     try:
         [clause, command] = lines_of(advice)

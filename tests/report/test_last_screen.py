@@ -9,13 +9,13 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import READY
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
-from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.endings.conclusion import conclude_from_diagnosis
 from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.endings.run_advice import missing_hosts_advice
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, FileFault
+from fleetrecover.language import Rerun, _
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.documents import report_document
 from fleetrecover.report.console import print_recovery_report, print_verification
@@ -126,7 +126,7 @@ def test_above_its_prompt_recover_gives_no_advice_but_a_restore(command, is_show
     survey, options = world.survey(), RecoverOptions(dead=frozenset({"n3"}))
     diagnosis = diagnose(survey, options)
     finding = BAD_FILE.build_finding(
-        "n2", path="/ssl/n2.pem", problem="is missing", advice=render_advice("`{command}` copies them", command=command)
+        "n2", path="/ssl/n2.pem", problem="is missing", advice=_("`{command}` copies them", command=command)
     )
     screen = Screen(80)
     print_plan_for_confirmation(

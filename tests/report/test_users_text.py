@@ -4,8 +4,7 @@ import shlex
 
 import pytest
 
-from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.language import format_text
+from fleetrecover.language import FabTask, Rerun, format_text
 from fleetrecover.report.tables import print_instructions, print_labelled_command, print_wrapped
 from fleetrecover.report.terminal import SafeConsole
 
@@ -45,10 +44,11 @@ def test_a_printed_command_gives_the_shell_the_whole_name(console, capsys, name,
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_labelled_command_gives_the_shell_the_whole_name(console, capsys, name):
-    print_labelled_command(console, "Next:", format_text("`{}`", Rerun(("snapshot", "restore", name))))
+    print_labelled_command(console, "Next:", Rerun(("snapshot", "restore", name)))
     assert shlex.split(capsys.readouterr().out)[-1] == name
 
 
 def test_an_apostrophe_in_prose_hides_no_command(console, capsys):
-    print_instructions(console, "`etcd's data` is gone: `fab fence`, then n1's `fab reset`", first="", then="")
+    text = format_text("`etcd's data` is gone: `{}`, then n1's `{}`", FabTask(("fence",)), FabTask(("reset",)))
+    print_instructions(console, text, first="", then="")
     assert {"  fab fence", "  fab reset"} <= set(capsys.readouterr().out.splitlines())

@@ -72,9 +72,22 @@ def test_no_message_spells_a_command_that_changes_something():
         for module in MODULES
         if not module.startswith(NOT_ADVICE)
         for call in nodes_of(module, ast.Call)
-        if getattr(call.func, "id", "") in ("_", "N_", "NN_", "ngettext", "render_advice")
+        if getattr(call.func, "id", "") in ("_", "N_", "NN_", "ngettext")
         for template in call.args
         if isinstance(template, ast.Constant) and CHANGING_COMMAND.search(str(template.value))
+    ]
+    assert spelled == []
+
+
+@pytest.mark.long
+def test_only_the_manual_commands_module_spells_a_line_that_changes_something():
+    spelled = [
+        f"{module}:{call.lineno}"
+        for module in MODULES
+        if not module.startswith((*NOT_ADVICE, manual.__name__))
+        for call in nodes_of(module, ast.Call)
+        if getattr(call.func, "id", "") in ("Local", "Typed")
+        and CHANGING_COMMAND.match("`" + ast.unparse(call.args[0]).lstrip("f").lstrip("'\""))
     ]
     assert spelled == []
 

@@ -12,10 +12,10 @@ from dataclasses import dataclass, field, replace
 
 from fleetrecover.etcd.symptoms import Symptoms
 from fleetrecover.facts import Certificate, NodeFacts, Problem
-from fleetrecover.language import _
+from fleetrecover.language import Local, _
 from fleetrecover.next_steps import CommandForHost
 from fleetrecover.report.ending import print_next_steps
-from fleetrecover.report.next_steps import next_steps_document, split_command
+from fleetrecover.report.next_steps import next_steps_document
 from tests.report.builders import Screen
 from tests.worlds import oracle
 from tests.worlds.builders import off, stopped, wiped
@@ -158,7 +158,7 @@ def work(case: Case) -> Shift:
     for __ in range(MOST_SCREENS):
         shift.screens.append(screen := show_next(answer))
         listed = [each["argv"] for each in next_steps_document(answer.next_steps) if each["argv"]]
-        if listed != list(map(split_command, commands_of(screen))):
+        if listed != [Local(line).argv for line in commands_of(screen)]:
             shift.faults.append("the screen and the JSON differ")
         if "-v" in screen.split() or "→" in screen:
             shift.faults.append("it points to another screen")

@@ -2,14 +2,13 @@
 
 from functools import partial
 from pathlib import Path
-from shlex import quote
 from typing import Annotated
 
 import typer
 
 from fleetrecover.cli.context import open_fleet, open_fleet_transport, print_json, print_message, settings
 from fleetrecover.errors import UsageError
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _, format_text
 lazy from fleetrecover.flows.check import check_cluster, check_clusters_in_directory, worst_exit_code
 lazy from fleetrecover.flows.session import Environment
 lazy from fleetrecover.flows.snapshot_trial import try_latest_snapshot
@@ -54,7 +53,7 @@ def check(
     if prometheus is not None and prometheus.suffix != ".prom":
         raise UsageError(
             _("--prometheus {prometheus}: node_exporter reads files called *.prom only", prometheus=prometheus),
-            hint=f"fleetrecover check --prometheus {quote(str(prometheus.with_suffix('.prom')))}",
+            hint=format_text("{}", Ours(("check", "--prometheus", str(prometheus.with_suffix(".prom"))))),
         )
     raise typer.Exit(
         _check_all_clusters(every, prometheus)

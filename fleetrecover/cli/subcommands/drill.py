@@ -1,7 +1,6 @@
 """`drill`: build a lab, break it and recover it."""
 
 from pathlib import Path
-from shlex import quote
 from typing import Annotated
 
 import typer
@@ -9,7 +8,7 @@ import typer
 from fleetrecover.cli.context import build_recover_environment, open_fleet, print_json, print_message, settings
 from fleetrecover.cli.params import Binaries, Interactive, KubernetesVersion, Method, Seed, build_recover_options
 from fleetrecover.errors import UsageError
-from fleetrecover.language import _, code_to_message, format_text
+from fleetrecover.language import Ours, _, code_to_message, format_text
 lazy from fleetrecover.cli.offline import plan_from_survey_file, print_saved_survey_diagnosis
 lazy from fleetrecover.flows.recovery.flow import recover
 lazy from fleetrecover.flows.verification import verify_cluster
@@ -95,10 +94,7 @@ def _print_recorded_outage(saved: Path, method: str) -> None:
     assert plan is not None  # the example has lost quorum
     settings.out.print()
     print_message(
-        _(
-            "`recover` would run these stages. For the commands: `fleetrecover plan --from {path}`",
-            path=quote(str(saved)),
-        )
+        _("`recover` would run these stages. For the commands: `{plan}`", plan=Ours(("plan", "--from", str(saved))))
     )
     print_stages(settings.out, plan.stages)
 

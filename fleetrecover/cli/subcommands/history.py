@@ -54,7 +54,7 @@ _Object = Annotated[
     typer.Option("--object", metavar="KIND/NS/NAME", help=_("An object, also as KIND/NAME. Repeatable.")),
 ]
 _Prefix = Annotated[str | None, typer.Option("--prefix", metavar="P", help=_("The keys that start with P."))]
-_SNAPSHOTS = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")
+_SNAPSHOTS = _("`{snapshot_list}` shows the snapshots; --from takes the objects from one of them")
 
 
 def _report_transfer_progress(_what: str, done: int, total: int) -> None:
@@ -274,7 +274,7 @@ def _parse_undelete_selectors(
     is_from_backup: bool,
 ) -> list[Wanted]:
     """Validate the options that say what to bring back. Raises UsageError."""
-    hint = _("`fleetrecover history` lists the deletions")
+    hint = _("`{history}` lists the deletions")
     if has_deletion and has_moment:
         raise UsageError(_("--deletion has its own moment, so it takes neither --at nor --from"), hint=hint)
     selectors = bool(namespaces or object_options) + (prefix is not None)

@@ -1,29 +1,15 @@
 """`init`: write an inventory by querying one node, or from another tool's file."""
 
-import shlex
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from fleetrecover.cli.context import print_json, settings
-from fleetrecover.cli.discovery import (
-    draft_inventory_from_host,
-    print_draft_hosts_and_notes,
-    print_draft_summary,
-)
-from fleetrecover.cli.source import (
-    ClusterName,
-    ClusterSource,
-    Gateway,
-    Group,
-    Instance,
-    Key,
-    Sudo,
-    resolve_key_file,
-)
+from fleetrecover.cli.discovery import draft_inventory_from_host, print_draft_hosts_and_notes, print_draft_summary
+from fleetrecover.cli.source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, resolve_key_file
 from fleetrecover.errors import InputError, UsageError
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.next_steps import Advice, as_advice
 lazy from fleetrecover.inventory.draft import Draft, hoist_shared_settings, render_inventory_toml
@@ -100,8 +86,8 @@ def init(
 
 
 def _advise_on_draft(draft: Draft) -> Advice:
-    advice = [_("review it, then run `fleetrecover diagnose`")]
+    advice = [_("review it, then run `{diagnose}`")]
     if draft.snapshot:
-        restore = shlex.join(("fleetrecover", "snapshot", "restore", draft.snapshot))
+        restore = Ours(("snapshot", "restore", draft.snapshot))
         advice.append(_("If no other host has the cluster's data, `{restore}` restores the snapshot.", restore=restore))
     return as_advice(join_paragraphs(advice))

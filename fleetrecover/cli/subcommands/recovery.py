@@ -1,6 +1,5 @@
 """`survey`, `diagnose`, `plan`, `recover`, `verify`, and the single steps behind `fab`."""
 
-import shlex
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
@@ -42,7 +41,7 @@ from fleetrecover.cli.params import (
 from fleetrecover.cli.source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, resolve_key_file
 from fleetrecover.cli.source_inventory import WrittenInventory, open_fleet_with_cache, reuse_or_write_inventory
 from fleetrecover.errors import Degraded, Undetermined, UsageError
-from fleetrecover.language import _, code_to_message, join_text, pluralize
+from fleetrecover.language import FabTask, Ours, _, code_to_message, format_text, join_text, pluralize
 from fleetrecover.next_steps import Advice, as_advice
 lazy from fleetrecover.cli.next_command import recover_interactively
 lazy from fleetrecover.cli.offline import plan_from_survey_file, print_saved_survey_diagnosis, take_and_save_survey
@@ -115,7 +114,9 @@ def survey(
 ) -> None:
     """Show the state of every node (read only)."""
     if redact and save is None:
-        raise UsageError(_("--redact goes with --save FILE"), hint="fleetrecover survey --save FILE --redact")
+        raise UsageError(
+            _("--redact goes with --save FILE"), hint=format_text("{}", Ours(("survey", "--save", "FILE", "--redact")))
+        )
     with open_fleet() as (fleet, transport):
         if save is None:
             survey = collect.take_survey(fleet, transport)
@@ -179,14 +180,15 @@ def diagnose(
 
 def _advise_fab_tasks(advice: Advice, diagnosis: Diagnosis, survivor: str | None) -> Advice:
     """Return the advice of `fab diagnose`, which names a task in place of `recover`."""
+    options = settings.fab_options or ()
     if diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None:
-        task = _("`fab fence{options}` shows the plan and begins the recovery", options=settings.fab_options)
+        task = _("`{task}` shows the plan and begins the recovery", task=FabTask(("fence", *options)))
     elif diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
-        task = _("`fab plan{options}` shows every step and the first task", options=settings.fab_options)
+        task = _("`{task}` shows every step and the first task", task=FabTask(("plan", *options)))
     elif diagnosis.cause is None:  # only `recover` finishes a run
         return advice
     else:
-        again = f"fab diagnose{settings.fab_options}"
+        again = FabTask(("diagnose", *options))
         advice = advice.map_fields(lambda field: again if field == diagnosis.command else field)
         return rewrite_advice_for_fab(advice, "diagnose", survivor)
     cures = takewhile(lambda step: diagnosis.command not in suggested_commands(step.text), advice.steps)
@@ -296,14 +298,8 @@ def _print_and_save_plan(survey: Survey, diagnosis: Diagnosis, recovery_plan: Pl
     if output is not None:
         write_private(output, format_plan_file(document))
         recovery_plan = replace(recovery_plan, exact=True)
-        argument = shlex.join((str(output), *diagnosis.command.all_arguments[1:]))
-        print_message(
-            _(
-                "saved to {output}; `fleetrecover recover --plan {argument}` runs exactly this plan",
-                output=output,
-                argument=argument,
-            )
-        )
+        command = Ours(("recover", "--plan", str(output), *diagnosis.command.all_arguments[1:]))
+        print_message(_("saved to {output}; `{command}` runs exactly this plan", output=output, command=command))
     if settings.json:
         print_json(document | losses_field(recovery_plan.lost_objects))
     elif settings.out.is_terminal and not settings.verbose:
@@ -463,7 +459,7 @@ def step(
         nonlocal result_text, is_last
         settings.waits.undoable = plan.undoable
         chosen, __ = find_ready_task_steps(plan, task, host)
-        result_text = describe_next_command(plan, chosen, settings.fab_options or "")
+        result_text = describe_next_command(plan, chosen, settings.fab_options or ())
         is_last = does_task_complete_plan(plan, chosen)
         if not chosen:
             return
@@ -480,7 +476,12 @@ def step(
             print_wrapped(settings.err, title, style="bold")
         adds_voter = any(isinstance(step, AddMember) and not step.learner for step in chosen)
         if adds_voter and len(survey.healthy_nodes) == 1:
-            print_message(_("The cluster takes no writes from now until `fab join` has started the new voter."))
+            print_message(
+                _(
+                    "The cluster takes no writes from now until `{join}` has started the new voter.",
+                    join=FabTask(("join",)),
+                )
+            )
         cluster, answer = survey.fleet.cluster, yes
         if not single_step.was_plan_confirmed_earlier(plan):
             print_summary(settings.err, survey, diagnosis, plan)
@@ -506,7 +507,7 @@ def _finish_run(env: RecoverEnvironment, options: RecoverOptions) -> tuple[Recov
     """Finish the run after its last step. Return the report, or None if steps remain after all, and what comes next."""
     result = finish_run(env, options)
     if isinstance(result, Plan):
-        return None, describe_next_command(result, (), settings.fab_options or "")
+        return None, describe_next_command(result, (), settings.fab_options or ())
     return result, ""
 
 

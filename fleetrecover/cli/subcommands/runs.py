@@ -20,7 +20,7 @@ from fleetrecover.cli.context import (
 )
 from fleetrecover.cli.params import PatroniPrimary, Yes
 from fleetrecover.errors import Degraded, FleetRecoverError, UsageError
-from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.language import Ours, _, format_text, join_text, ngettext, pluralize
 from fleetrecover.next_steps import Advice, NextStep, as_advice
 lazy from fleetrecover.cluster.options import Remedy
 lazy from fleetrecover.cluster.runs import closed_run_ids, run_by_id
@@ -121,7 +121,7 @@ def _advise_after_undo(done: UndoReport) -> Advice:
     )
     if done.previous_run is None:
         return advice
-    earlier = _("Only to roll back the run before it too: `fleetrecover undo {run}`", run=done.previous_run)
+    earlier = _("Only to roll back the run before it too: `{undo}`", undo=Ours(("undo", done.previous_run)))
     return advice + Advice(later=(NextStep(earlier, is_alternative=True),))
 
 
@@ -225,7 +225,7 @@ def _prefix_error_with_cleaned_runs(cleaned_reports: Sequence[Any], run: str) ->
 def _require_run_or_option(run: str | None, run_from_option: str | None, option: str) -> str:
     """Return the named run, or the one that the option selects. Raises UsageError unless exactly one is given."""
     if (run is None) == (run_from_option is None):
-        raise UsageError(_("name one RUN, or give {option}", option=option), hint=_("`fleetrecover runs` lists them"))
+        raise UsageError(_("name one RUN, or give {option}", option=option), hint=_("`{runs}` lists them"))
     return run if run is not None else run_from_option or ""
 
 

@@ -25,9 +25,8 @@ from fleetrecover.cli.context import (
 from fleetrecover.cli.group import CommandGroup
 from fleetrecover.cli.params import At, BumpRevision, Dead, PatroniPrimary, Yes, build_recover_options
 from fleetrecover.errors import Degraded, InputError, NotConfirmed, Refused, StoppedPartWay, Undetermined, UsageError
-from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.language import Rerun, _, format_text, join_text, ngettext, pluralize
 from fleetrecover.next_steps import NO_ADVICE
-lazy from fleetrecover.diagnosis.suggestions import Rerun
 lazy from fleetrecover.flows.restore.flow import preview_restore, restore_snapshot
 lazy from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions
 lazy from fleetrecover.planning.data_loss import assess_restore_loss
@@ -108,10 +107,7 @@ def list_(
     if found.cut:
         print_message(describe_cut_listing(found.cut))
     if {node for node, __ in found.problems} >= {host.name for host in fleet.hosts}:
-        print_wrapped(
-            settings.err,
-            _("no node could be queried for snapshots. For the cause, run `fleetrecover diagnose`"),
-        )
+        print_wrapped(settings.err, _("no node could be queried for snapshots. For the cause, run `{diagnose}`"))
         raise typer.Exit(Undetermined.code)
     if bucket_listing_error(found):
         raise typer.Exit(InputError.code)

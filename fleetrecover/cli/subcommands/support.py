@@ -32,7 +32,7 @@ def support(
     With --trace FILE, the archive has that trace of an earlier command, and RUN is optional.
     """
     if run is None and settings.trace_file is None:
-        raise UsageError(_("support needs a RUN, or --trace FILE"), hint=_("`fleetrecover runs` lists the runs"))
+        raise UsageError(_("support needs a RUN, or --trace FILE"), hint=_("`{runs}` lists the runs"))
     journal = None if run is None else find_journal_path(run)
     files = build_support_files(journal, trace=settings.trace_file)
     run_id = journal.stem if journal else ""

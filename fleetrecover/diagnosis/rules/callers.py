@@ -8,9 +8,8 @@ from fleetrecover.cluster.members import addresses_of
 from fleetrecover.cluster.symptoms import addresses_outside_inventory, is_sole_member, unknown_peer_error
 from fleetrecover.diagnosis.advice import format_host_entries
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, NN_, _
+from fleetrecover.language import N_, NN_, Rerun, _
 
 REJECTED_STRANGER = FindingType(
     "peer-rejected",

@@ -8,9 +8,9 @@ from fleetrecover.cluster.members import addresses_of, peer_addresses, quorum
 from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, node_permission_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.installers import rke_rebuild_advice
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice, then_recover
+from fleetrecover.diagnosis.suggestions import OnHost, then_recover
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
-from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.language import N_, _, format_commands, join_text
 from fleetrecover.next_steps import NextStep, then_again
 from fleetrecover.runtime import manual
 from fleetrecover.shell.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBELET_CONFIG
@@ -58,7 +58,7 @@ def _tls_file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Find
     bad = [each.path for each in faults if not each.absent]
     if donor is not None and bad:
         moves = " && ".join(manual.move_file(path, f"{path}.bad") for path in bad)
-        advice = render_advice(
+        advice = _(
             "move the bad files away with `{move}`. Then `{recover}` copies them from {host}",
             move=OnHost(survey.fleet, node.host, moves),
             host=donor,
@@ -98,9 +98,9 @@ def _renewal_advice(survey: Survey, node: NodeFacts, path: str) -> NextStep:
             kubelets.append((each.host, manual.kubeadm_renew_kubelet(KUBELET_CONFIG, name, address)))
         if expired or (each.name == node.name and path != KUBELET_CONFIG):
             renewals.append((each.host, manual.kubeadm_renew_certificates()))
-    lines = [format_text("`{}`", line) for line in format_ssh_lines(survey.fleet, [*renewals, *kubelets])]
+    lines = format_ssh_lines(survey.fleet, [*renewals, *kubelets])
     # `recover` restarts the components that still use the old certificates.
-    return then_recover(_("run {commands}", commands=join_text(_(" and "), lines)))
+    return then_recover(_("run {commands}", commands=format_commands(*lines, separator=_(" and "))))
 
 
 def _advertised_address(node: NodeFacts) -> str:

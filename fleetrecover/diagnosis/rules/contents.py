@@ -15,11 +15,11 @@ from fleetrecover.cluster.symptoms import has_failed_corruption_check
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.damage import CONTENTS_DIFFER
-from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.etcd.integrity import compaction_floor
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.facts import ContentComparison, DataCheck, NodeFacts, Survey
-from fleetrecover.language import N_, _, join_text
+from fleetrecover.language import N_, Rerun, _, join_text
 from fleetrecover.next_steps import NextStep
 from fleetrecover.survivor.evidence import OTHER_CONTENT, best_known_members, build_survivor_candidates
 

@@ -9,14 +9,10 @@ from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.advice import recover_command_for_content
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice, would_new_member_replay_wal
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice
-from fleetrecover.diagnosis.verification import (
-    describe_unique_writes,
-    find_hash_outliers,
-    hash_mismatch_advice,
-)
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
+from fleetrecover.diagnosis.verification import describe_unique_writes, find_hash_outliers, hash_mismatch_advice
 from fleetrecover.facts import DataCheck, Hashes, NodeFacts, Survey
-from fleetrecover.language import N_, _
+from fleetrecover.language import N_, Rerun, _
 from fleetrecover.language.message import Message, join_text
 
 DATA_DAMAGED = FindingType("data-damaged", Severity.ERROR, "{node}'s {damage}", needs_repair=True)
@@ -33,7 +29,7 @@ WAL_DELETED = FindingType(
     "wal-deleted",
     Severity.ERROR,
     N_("{node}'s wal/ was deleted while etcd runs. etcd exits within a minute, and cannot start on the database alone"),
-    N_("run `fleetrecover snapshot save` now, and `fleetrecover diagnose` again once etcd has exited"),
+    N_("run `{snapshot_save}` now, and `{diagnose}` again once etcd has exited"),
 )
 ALARM_EXPLAINED = FindingType(
     "alarm-explained",
@@ -69,18 +65,18 @@ def damage_finding(survey: Survey, node: NodeFacts) -> Finding:
 def _damaged_member_advice(survey: Survey, node: NodeFacts) -> str:
     assert node.check is not None
     if survey.healthy_nodes or node.is_outlier:
-        return render_advice("`{recover}` replaces this member", recover=recover_command_for_content(survey))
+        return _("`{recover}` replaces this member", recover=recover_command_for_content(survey))
     if node.pair is not None:
-        return render_advice("its data can be rebuilt from {base} and its WAL", base=node.pair.base.label)
+        return _("its data can be rebuilt from {base} and its WAL", base=node.pair.base.label)
     if node.check.last_resort:
-        return render_advice(
+        return _(
             "`{accept}` keeps what can be read: {loss}. A snapshot may save more: `{base}`",
             accept=ACCEPT_DAMAGE,
             loss=node.check.last_resort,
             base=WITH_BASE,
         )
     if node.log is not None and not Replica.from_node(node).has_lost_wal_entries:
-        return render_advice(
+        return _(
             "its WAL is intact, and a snapshot that it reaches back to saves every write: `{base}`", base=WITH_BASE
         )
     return ""
@@ -93,7 +89,7 @@ def explain_no_survivor_by_damage(survey: Survey, no_survivor: Finding) -> Findi
         return no_survivor
     found = damage_finding(survey, max(damaged, key=lambda node: bool(node.check and node.check.last_resort)))
     advice = (
-        render_advice("{first}. Otherwise: {advice}", first=found.advice, advice=no_survivor.advice)
+        _("{first}. Otherwise: {advice}", first=found.advice, advice=no_survivor.advice)
         if found.advice
         else no_survivor.advice
     )

@@ -82,9 +82,7 @@ HIDDEN_BY_MOUNT = FindingType(
     "hidden-by-mount",
     Severity.ERROR,
     N_("{path} on {node} was mounted after etcd had started. etcd uses files below that mount, which cannot be read"),
-    N_(
-        "do not restart etcd, which would switch to the files on that disk. Run `{unmount}`, then `fleetrecover diagnose`"
-    ),
+    N_("do not restart etcd, which would switch to the files on that disk. Run `{unmount}`, then `{diagnose}`"),
     headline=True,
     waits=True,
 )

@@ -19,11 +19,7 @@ from fleetrecover.cluster.histories import (
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.lineage import list_restore_records
 from fleetrecover.cluster.members import addresses_of, host_of_url, member_id_of
-from fleetrecover.cluster.replica import (
-    By,
-    Replica,
-    have_diverged,
-)
+from fleetrecover.cluster.replica import By, Replica, have_diverged
 from fleetrecover.cluster.run_data import was_read_from_backup
 from fleetrecover.cluster.runs import last_recovery_run_dir
 from fleetrecover.diagnosis.advice import format_copy_data_out_line, format_rename_data_command, format_ssh_lines
@@ -35,10 +31,11 @@ from fleetrecover.diagnosis.data_advice import (
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.unconfigured import unconfigured_etcd_findings
-from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, NN_, _, format_text, join_text
+from fleetrecover.language import N_, NN_, Rerun, Typed, _, format_commands, format_text, join_text
+from fleetrecover.language.commands import inline_if_short
 from fleetrecover.language.message import format_bullet_list
 from fleetrecover.util.run_names import short_run_id
 
@@ -131,7 +128,7 @@ def wiped_cluster_finding(survey: Survey, live: Sequence[NodeFacts]) -> Finding 
     last, names = last_recovery_run_dir(survey), ", ".join(node.name for node in live)
     if (fuller := _newer_data_on_host_finding(survey, live, revision)) is not None:
         return fuller
-    restore = _("`fleetrecover snapshot list` shows what can be restored")
+    restore = _("`{snapshot_list}` shows what can be restored")
     if last is not None and last.proof is not None and revision < last.proof.served_revision:
         return REVISION_FELL.build_finding(
             None,
@@ -203,7 +200,7 @@ def _duplicate_host_finding(survey: Survey, one: NodeFacts, other: NodeFacts) ->
             SAME_MEMBER.build_finding(other.name, problem=describe_histories(sides, message), advice=advice), sides
         )
     check = SAME_MACHINE.build_finding(None, names=names).advice
-    advice = render_advice(
+    advice = _(
         "{check}; if they are two machines, {move}", check=check, move=_move_copy_away_advice(survey, one, other)
     )
     return SAME_MEMBER.build_finding(other.name, problem=message, advice=advice)
@@ -244,12 +241,11 @@ def _move_copy_away_advice(survey: Survey, one: NodeFacts, other: NodeFacts) -> 
         lines = format_ssh_lines(
             survey.fleet, [(node.host, format_stop_and_move_command(survey, node, "copy")) for node in copies]
         )
-        typed = ", ".join(f"`{line}`" for line in lines)
         return _(
             "{backups} {reason}. Move the copy away: {commands}, then run the same command again",
             backups=staying.name,
             reason=why,
-            commands=typed,
+            commands=format_commands(*lines),
         )
     ahead = _node_with_newer_wal(one, other)
     if ahead is not None:
@@ -257,7 +253,7 @@ def _move_copy_away_advice(survey: Survey, one: NodeFacts, other: NodeFacts) -> 
         return choose_side_advice(survey, sides, sides, move_manually=True)
     return _(
         "decide which host is the real member. On the other, stop etcd and move the copy away: `{backup}`",
-        backup=format_rename_data_command(other.data, "copy"),
+        backup=inline_if_short(Typed(format_rename_data_command(other.data, "copy"))),
     )
 
 

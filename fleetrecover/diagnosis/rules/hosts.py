@@ -32,9 +32,9 @@ from fleetrecover.diagnosis.rules.reachability import ADDRESS_GONE, lost_peer_ad
 from fleetrecover.diagnosis.rules.runs import remaining_backup_findings
 from fleetrecover.diagnosis.rules.unconfigured import unconfigured_etcd_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun, then_recover
+from fleetrecover.diagnosis.suggestions import OnHost, then_recover
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, _
+from fleetrecover.language import N_, Rerun, _
 from fleetrecover.next_steps import then_again
 from fleetrecover.shell.syntax import quote
 
@@ -86,7 +86,7 @@ STORED_ALARM = FindingType(
     "alarm",
     Severity.WARNING,
     N_("{node}'s database has the alarm {kind} of member {member}"),
-    N_("the alarm survives a recovery; once etcd runs, `fleetrecover verify` shows how to clear it"),
+    N_("the alarm survives a recovery; once etcd runs, `{verify}` shows how to clear it"),
     check="alarms",
 )
 

@@ -37,7 +37,7 @@ from fleetrecover.diagnosis.rules.disks import data_hidden_by_mount_findings
 from fleetrecover.diagnosis.rules.rancher_container import rancher_advice, temporary_rancher_etcd_findings
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER, is_about_silent_host
 from fleetrecover.diagnosis.rules.supervisors import supervisor_findings
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice, then_recover
+from fleetrecover.diagnosis.suggestions import OnHost, then_recover
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import (
     FORBIDDEN,
@@ -50,7 +50,8 @@ from fleetrecover.facts import (
     SupervisorKind,
     Survey,
 )
-from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.language import N_, Local, Ours, Typed, _, format_commands, format_text, join_text
+from fleetrecover.language.commands import inline_if_short
 from fleetrecover.next_steps import then_again
 from fleetrecover.runtime import (
     ENGINE_UNITS,
@@ -250,7 +251,7 @@ def _remove_instance_advice(survey: Survey, node: NodeFacts, name: str, *, armed
     )
     if runtime_name_of(survey.fleet, node.host) == "systemd":
         return _("run `{command}` and delete the unit's file", command=line)
-    return f"`{line}`"
+    return format_commands(Local(line))
 
 
 def _force_new_cluster_finding(survey: Survey, node: NodeFacts, container: Container) -> Finding:
@@ -263,7 +264,7 @@ def _force_new_cluster_finding(survey: Survey, node: NodeFacts, container: Conta
     ):
         is_moved_out = runtime_name_of(survey.fleet, node.host) == "static-pod" and not container.runs_or_autostarts
         remove = _remove_instance_advice(survey, node, name, armed=not is_moved_out)
-        advice = render_advice("check that nothing needs it, then {remove}", remove=remove)
+        advice = _("check that nothing needs it, then {remove}", remove=remove)
     severity = Severity.ERROR if container.restart_policy not in ("no", "") else Severity.WARNING
     return FORCE_FLAG.build_finding(
         node.name, severity=severity, instance=describe_instance(survey, node, container), advice=advice
@@ -296,7 +297,7 @@ def _unsafe_container_finding(survey: Survey, node: NodeFacts, container: Contai
         rename = OnHost(
             survey.fleet, node.host, manual.rename_instances_command(manual_commands, (container.name, name))
         )
-        advice = render_advice("`{command}` (this does not interrupt etcd)", command=rename)
+        advice = _("`{command}` (this does not interrupt etcd)", command=rename)
     return RENAMED_INSTANCE.build_finding(
         node.name, noun=instance_noun_for(survey, node), container=container.name, name=name, advice=advice
     )
@@ -423,8 +424,8 @@ UNSUPPORTED_RUNTIME = WRONG_RUNTIME.with_wording(
         "with {supported}"
     ),
     N_(
-        "read-only commands still work (`fleetrecover survey`, `diagnose`, `inspect`); if a supported runtime runs "
-        "etcd there, set that one"
+        "read-only commands still work (`{survey}`, `diagnose`, `inspect`); if a supported runtime runs etcd there, "
+        "set that one"
     ),
 )
 
@@ -613,14 +614,14 @@ def wrapper_script_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
             node.host,
             manual.start_instance_command(runtime_of(survey.fleet, node.host).manual_commands, container.name),
         )
-        advice = render_advice("if the script is safe to run on the existing data: `{start}`", start=start)
+        advice = _("if the script is safe to run on the existing data: `{start}`", start=start)
     yield WRAPPER_SCRIPT.build_finding(
         node.name,
         severity=_severity_by_health(node),
         script=repr(config.opaque),
         instance=describe_instance(survey, node, container),
         noun=instance_noun_for(survey, node),
-        command=join(["etcd", *flags]),
+        command=inline_if_short(Typed(join(["etcd", *flags]))),
         advice=advice,
     )
 
@@ -689,7 +690,7 @@ REMOVED_ON_STOP = FindingType(
     Severity.ERROR,
     N_("{node}: container {name} was started with --rm, so stopping it deletes it and it could not be restored"),
     N_(
-        "`fleetrecover run-config {node} --container {name}` prints its command. Remove --rm from it, stop whatever "
+        "`{run_config}` prints its command. Remove --rm from it, stop whatever "
         "starts the container (a unit, a script), run `{stop}`, and run the edited command on the node. Then run the "
         "same command again"
     ),
@@ -711,9 +712,10 @@ def auto_remove_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
                 node.host,
                 manual.stop_instance_command(runtime_of(survey.fleet, node.host).manual_commands, container.name),
             )
+            run_config = Ours(("run-config", node.name, "--container", container.name))
             # Only a reset would stop a healthy member, and there is no reset while a member is healthy.
             yield REMOVED_ON_STOP.build_finding(
-                node.name, severity=_severity_by_health(node), name=container.name, stop=stop
+                node.name, severity=_severity_by_health(node), name=container.name, stop=stop, run_config=run_config
             )
 
 
@@ -732,11 +734,11 @@ LEFTOVER_TRIAL = FindingType(
     "leftover-trial",
     Severity.INFO,
     N_("{node}: an interrupted trial left {path} ({size:,.0f} MB)"),
-    N_("the next `fleetrecover diagnose --trial` removes it"),
+    N_("the next `{diagnose_trial}` removes it"),
 )
 _OF_CHECK_TRIAL = LEFTOVER_TRIAL.with_wording(
     N_("{node}: a trial that is running or was interrupted has {path} ({size:,.0f} MB)"),
-    N_("if it was interrupted, the next `fleetrecover check --trial` removes it"),
+    N_("if it was interrupted, the next `{check_trial}` removes it"),
 )
 
 

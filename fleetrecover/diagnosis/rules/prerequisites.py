@@ -17,7 +17,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA, WRONG_NAMES, certificate_validity_findings
 from fleetrecover.diagnosis.suggestions import OnHost, then_recover
 from fleetrecover.facts import Certificate, NodeFacts, Survey
-from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.language import N_, _, format_commands
 from fleetrecover.next_steps import NextStep
 from fleetrecover.runtime import manual, runtime_of
 from fleetrecover.shell.causes import KUBEADM_FILES
@@ -123,8 +123,8 @@ def _reissue_advice(survey: Survey, certificate: Certificate) -> NextStep | None
         for node in survey.nodes
         if (found := peer_certificate(node)) is not None and has_misnamed_peer_certificate(node)
     ]
-    lines = [format_text("`{}`", line) for line in format_ssh_lines(survey.fleet, commands)]
-    return then_recover(_("run {commands}", commands=join_text(_(" and "), lines)))
+    lines = format_ssh_lines(survey.fleet, commands)
+    return then_recover(_("run {commands}", commands=format_commands(*lines, separator=_(" and "))))
 
 
 def other_ca_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:

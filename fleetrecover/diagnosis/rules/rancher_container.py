@@ -7,7 +7,7 @@ from fleetrecover.cluster.instances import describe_instance, own_container
 from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.damage import damage_finding
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import N_, _
 from fleetrecover.runtime import STANDS_IN_FOR, has_etcd_program, is_rancher, manual, manual_commands_of, runtime_of
@@ -33,7 +33,7 @@ def rancher_advice(survey: Survey, node: NodeFacts, container: Container) -> str
     if node.log is not None and not node.damage and (node.wrapper_failed or not unresolved_exit_error(node)):
         if container.is_running:
             return _("`{logs}` shows why", logs=OnHost(survey.fleet, node.host, manual_commands.logs(container.name)))
-        return render_advice(
+        return _(
             "`{start}`",
             start=OnHost(survey.fleet, node.host, manual.start_instance_command(manual_commands, container.name)),
         )
@@ -42,14 +42,14 @@ def rancher_advice(survey: Survey, node: NodeFacts, container: Container) -> str
     swap = manual.swap_rancher_for_plain_etcd(
         manual_commands, cli, container, STAND_IN, container.image if own_image else "IMAGE"
     )
-    steps = render_advice(
+    steps = _(
         "stop Rancher and give its data to a plain etcd: `{swap}`. Then run `{recover}`. Once the cluster is healthy, "
-        "`fleetrecover diagnose` prints the command that starts Rancher again",
+        "`{diagnose}` prints the command that starts Rancher again",
         swap=OnHost(survey.fleet, node.host, swap),
     )
     if own_image:
         return steps
-    return render_advice(
+    return _(
         "{steps}. Rancher's image has no etcd program, so IMAGE must be an image of etcd {version}",
         steps=steps,
         version=_describe_data_version(node),

@@ -37,12 +37,12 @@ from fleetrecover.diagnosis.data_advice import restore_latest_backup_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.result import NOT_CHECKED, SNAPSHOT_INSTEAD
-from fleetrecover.diagnosis.suggestions import Rerun, then_recover
+from fleetrecover.diagnosis.suggestions import then_recover
 from fleetrecover.errors import HostKeyProblem, InputError, LoginFailed, Refused, strip_host_prefix
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.etcd.symptoms import is_database_lock_warning
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from fleetrecover.language import N_, NN_, _, format_text, join_text, ngettext
+from fleetrecover.language import N_, NN_, Rerun, _, format_text, join_text, ngettext
 from fleetrecover.next_steps import Advice, NextStep, as_advice, then_again
 from fleetrecover.runtime import runtime_of
 from fleetrecover.util.text import join_host_messages
@@ -51,7 +51,7 @@ _NOT_ABOUT_LOGIN = ("not-ready", "unknown")
 """Kinds of problems of a host that has answered, and has not refused our login."""
 _MAY_BE_A_STRANGER = (*_NOT_ABOUT_LOGIN, "host-key", "login")
 """Kinds of problems that do not show that the machine which has answered is the host."""
-_SEE_SURVEY = _("`fleetrecover survey` shows what was tried")
+_SEE_SURVEY = _("`{survey}` shows what was tried")
 
 UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
 """A voter may still be running where we cannot see it. Its text is assembled from the causes."""
@@ -409,7 +409,7 @@ def _silent_voters_advice(survey: Survey, names: str, again: Again, words: Seque
             )
         return _(
             "make {names} reachable: no other member's WAL is readable. If gone for good, only a backup or a snapshot "
-            "is left: `fleetrecover snapshot list`",
+            "is left: `{snapshot_list}`",
             names=names,
         )
     if has_hosts:
@@ -528,8 +528,7 @@ def _replaced_host_advice(survey: Survey, nodes: Sequence[NodeFacts]) -> str:
     if not hosts or not any(node.reachable for node in survey.nodes):
         return ""
     return _(
-        "If a firewall or another machine answers there, remove {hosts} from the inventory, then run "
-        "`fleetrecover diagnose`",
+        "If a firewall or another machine answers there, remove {hosts} from the inventory, then run `{diagnose}`",
         hosts=", ".join(hosts),
     )
 
@@ -711,7 +710,7 @@ def format_entry_count(count: int) -> str:
 
 def _responding_dead_host_advice(survey: Survey, node: NodeFacts) -> str:
     if node.problem is not None and node.problem.kind in _NOT_ABOUT_LOGIN:
-        reason = node.problem.hint or _("see `fleetrecover survey`")
+        reason = node.problem.hint or _("see `{survey}`")
         fix = _("make {node} reachable ({reason}), or power it off", node=node.name, reason=reason)
         return join_text(". ", filter(None, [fix, _replaced_host_advice(survey, [node])]))
     if not node.reachable:

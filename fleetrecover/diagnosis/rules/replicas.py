@@ -12,13 +12,7 @@ from fleetrecover.cluster.histories import GIVEN_UP, History
 from fleetrecover.cluster.instances import instance_noun_for, own_container
 from fleetrecover.cluster.lineage import ForkPoint, list_fork_points
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.replica import (
-    By,
-    Replica,
-    compare_replicas,
-    describe_database_fault,
-    have_diverged,
-)
+from fleetrecover.cluster.replica import By, Replica, compare_replicas, describe_database_fault, have_diverged
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.cluster.versions import etcd_version_of
 from fleetrecover.diagnosis.advice import can_build_instance, missing_instance_advice
@@ -30,10 +24,10 @@ from fleetrecover.diagnosis.data_advice import (
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings, newer_disk_finding
-from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, UNKNOWN_DATA_DIR, NodeFacts, Problem, Survey
-from fleetrecover.language import N_, NN_, _, join_text, pluralize
+from fleetrecover.language import N_, NN_, Ours, _, join_text, pluralize
 from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind
 
@@ -142,14 +136,12 @@ def _restore_or_discard_advice(survey: Survey, best: NodeFacts, source: NodeFact
     first, recover = "", recover_command_with_survivor(source.name)
     if own_container(survey, source) is None and not can_build_instance(survey, source):
         noun, create = instance_noun_for(survey, source), missing_instance_advice(survey, source)
-        first = render_advice("{node} has no etcd {noun}: {create}; then ", node=source.name, noun=noun, create=create)
+        first = _("{node} has no etcd {noun}: {create}; then ", node=source.name, noun=noun, create=create)
     problem = describe_database_fault(best)
     if problem and (rebuild := rebuild_database_advice(survey, best)):
-        return render_advice(
-            "{rebuild}; to recover without it: {first}`{recover}`", rebuild=rebuild, first=first, recover=recover
-        )
+        return _("{rebuild}; to recover without it: {first}`{recover}`", rebuild=rebuild, first=first, recover=recover)
     if problem:
-        return render_advice(
+        return _(
             "{problem}; keep its disk; {first}`{recover}` recovers without it",
             problem=problem,
             first=first,
@@ -161,8 +153,8 @@ def _restore_or_discard_advice(survey: Survey, best: NodeFacts, source: NodeFact
             "disk; ",
             best=best.name,
         )
-        return render_advice("{first}`{recover}` recovers without it", first=so + first, recover=recover)
-    return render_advice(
+        return _("{first}`{recover}` recovers without it", first=so + first, recover=recover)
+    return _(
         "{restore}; to discard that data: {first}`{recover}`",
         restore=restore_database_advice(best),
         first=first,
@@ -191,10 +183,7 @@ def node_with_newest_database(survey: Survey, options: RecoverOptions) -> NodeFa
 
 AHEAD_OF_RUN = AHEAD_OF_SURVIVOR.with_wording(
     N_("run {run} has chosen {survivor}, {lacks}, and the data of {names} is now reachable: {theirs}"),
-    N_(
-        "`fleetrecover undo {run}`, then `{recover}` recovers from the data of {node}; to discard that data: "
-        "--survivor {survivor}"
-    ),
+    N_("`{undo}`, then `{recover}` recovers from the data of {node}; to discard that data: --survivor {survivor}"),
 )
 
 
@@ -215,8 +204,9 @@ def ahead_of_run_finding(survey: Survey, options: RecoverOptions, run: ActiveRun
     if all(node.log is not None and have_diverged(node, source, By.LOG_FORK) for node in found):
         lacks = _("whose WAL has diverged")
     theirs = join_text("; ", (History((node,)).describe() for node in found))
+    undo = Ours(("undo", run.run))
     return AHEAD_OF_RUN.build_finding(
-        found[0].name, run=run.run, survivor=run.survivor, lacks=lacks, names=names, theirs=theirs
+        found[0].name, run=run.run, survivor=run.survivor, lacks=lacks, names=names, theirs=theirs, undo=undo
     )
 
 
@@ -329,9 +319,9 @@ def unreadable_data_finding(survey: Survey, options: RecoverOptions, survivor: s
         return None
     absent = next(absent_disk_findings(survey), newer)
     if absent is not None and survivor is not None:
-        without = N_("{advice}. To recover without that data: `{recover}`")
+        recover = recover_command_with_survivor(survivor)
         return absent.with_advice(
-            render_advice(without, advice=absent.advice, recover=recover_command_with_survivor(survivor))
+            _("{advice}. To recover without that data: `{recover}`", advice=absent.advice, recover=recover)
         )
     return absent or WAL_UNREAD.build_finding(
         found[0].name,
@@ -458,7 +448,5 @@ def _disqualified_wal_finding(survey: Survey, disqualified: Disqualified) -> Fin
     if declared is NO_DATABASE:
         advice = rebuild_database_advice(survey, survey.node(disqualified.host)) or None
     elif declared is WAL_LOST_DATA:
-        advice = render_advice(
-            "as a last resort: {restore}", restore=restore_database_advice(survey.node(disqualified.host))
-        )
+        advice = _("as a last resort: {restore}", restore=restore_database_advice(survey.node(disqualified.host)))
     return declared.build_finding(disqualified.host, problem=disqualified.reason, advice=advice)

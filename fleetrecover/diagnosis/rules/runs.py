@@ -11,9 +11,8 @@ from fleetrecover.cluster.runs import ActiveRun, RunState, find_open_run, list_r
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.result import Diagnosis, build_blocked_diagnosis
 from fleetrecover.diagnosis.rules.instances import leftover_container_findings
-from fleetrecover.diagnosis.suggestions import RECOVER, render_advice
 from fleetrecover.facts import RESTORE, Survey
-from fleetrecover.language import N_, _
+from fleetrecover.language import N_, RECOVER, Ours, _
 
 
 class RunNamed(Protocol):
@@ -32,14 +31,14 @@ UNDO_INTERRUPTED = FindingType(
     "undo-open",
     Severity.ERROR,
     N_("the undo of run {run} was interrupted on {names}, so the old data is only partly restored"),
-    N_("`fleetrecover undo {run}` finishes it from any state; then check again"),
+    N_("`{undo}` finishes it from any state; then check again"),
 )
 
 UNDO_MAY_HAVE_BEGUN = UNDO_INTERRUPTED.with_wording(
     N_("the undo of run {run} was interrupted, and may have moved data on {names}, which cannot be read"),
     N_(
-        "make {names} readable, and check again: an undo that has not begun can be cancelled. Otherwise "
-        "`fleetrecover undo {run}` finishes it, and discards the writes since that run"
+        "make {names} readable, and check again: an undo that has not begun can be cancelled. Otherwise `{undo}` "
+        "finishes it, and discards the writes since that run"
     ),
 )
 
@@ -64,36 +63,38 @@ def interrupted_undo_finding(survey: Survey) -> Finding | None:
     if not begun:
         return None
     run = max(begun)
+    undo = Ours(("undo", run))
     unread = list_unread_hosts(survey)
     if unread and not has_undo_changed_hosts(survey, run_by_id(survey, run)):
         if not any(ssh_responds(survey.node(name)) for name in unread):
             cancel = replace(RECOVER, dead=tuple(unread))
             return UNDO_WAITS_FOR_HOSTS.build_finding(begun[run], run=run, names=", ".join(unread), cancel=cancel)
-        return UNDO_MAY_HAVE_BEGUN.build_finding(begun[run], run=run, names=", ".join(unread))
+        return UNDO_MAY_HAVE_BEGUN.build_finding(begun[run], run=run, names=", ".join(unread), undo=undo)
     names = ", ".join(run_by_id(survey, run).hosts_with_open_undo)
-    return UNDO_INTERRUPTED.build_finding(begun[run], run=run, names=names)
+    return UNDO_INTERRUPTED.build_finding(begun[run], run=run, names=names, undo=undo)
 
 
 RUN_OPEN = FindingType(
     "run-open",
     Severity.WARNING,
     N_("run {run} ({survivor}started {started} UTC) is unfinished"),
-    N_("{resume} finishes it; `fleetrecover undo {run}` rolls it back"),
+    N_("{resume} finishes it; `{undo}` rolls it back"),
     fixed_in_passing=True,
 )
 
 
 def open_run_finding(run: ActiveRun, *, can_finish: bool = True, undoable: bool = True) -> Finding:
     """Return the finding for an open run. `can_finish` is false if it lacks its survivor, or there is no WAL at all."""
-    resume = (
-        render_advice("`{recover}`") if run.kind != RESTORE else _("the same `fleetrecover snapshot restore` again")
-    )
-    advice: str | None = None if undoable else render_advice("{resume} finishes it", resume=resume)
+    resume = _("`{recover}`") if run.kind != RESTORE else _("the same `{snapshot_restore}` again")
+    advice: str | None = None if undoable else _("{resume} finishes it", resume=resume)
+    undo = Ours(("undo", run.run))
     if not can_finish:
-        advice = _("`fleetrecover undo {run}` rolls it back", run=run.run)
+        advice = _("`{undo}` rolls it back", undo=undo)
     survivor = _("survivor {survivor}, ", survivor=run.survivor) if run.survivor else ""
     started = run.started[:19].replace("T", " ")
-    return RUN_OPEN.build_finding(None, run=run.run, survivor=survivor, started=started, resume=resume, advice=advice)
+    return RUN_OPEN.build_finding(
+        None, run=run.run, survivor=survivor, started=started, resume=resume, undo=undo, advice=advice
+    )
 
 
 RUN_OBSOLETE = FindingType(
@@ -108,9 +109,7 @@ RESTORE_IDLE = FindingType(
     "restore-idle",
     Severity.INFO,
     N_("run {run} began to restore a snapshot, and has stopped nothing"),
-    N_(
-        "to resume it, run the same `fleetrecover snapshot restore` again; to remove its files, `fleetrecover undo {run}`"
-    ),
+    N_("to resume it, run the same `{snapshot_restore}` again; to remove its files, `{undo}`"),
     degrades=False,
 )
 
@@ -120,7 +119,7 @@ def stale_run_findings(survey: Survey) -> list[Finding]:
     found = [UNDO_IDLE.build_finding(None, run=each.id) for each in list_idle_undos(survey)]
     for each in list_runs(survey):
         if any(run_dir.is_withdrawn for __, run_dir in each.dirs):
-            found.append(RESTORE_IDLE.build_finding(None, run=each.id))
+            found.append(RESTORE_IDLE.build_finding(None, run=each.id, undo=Ours(("undo", each.id))))
         elif each.is_stale:  # only those are stale on every node
             run, manifest = each.id, each.manifests[0]
             found.append(RUN_OBSOLETE.build_finding(manifest.survivor, run=run))
@@ -131,7 +130,7 @@ RESTORE_OPEN = FindingType(
     "restore-open",
     Severity.ERROR,
     N_("run {run} is restoring a snapshot on {hosts}"),
-    N_("to finish it, run the same `fleetrecover snapshot restore` again; to roll it back, `fleetrecover undo {run}`"),
+    N_("to finish it, run the same `{snapshot_restore}` again; to roll it back, `{undo}`"),
 )
 
 RESTORE_MOVED_DATA = RESTORE_OPEN.with_wording(N_("run {run} is restoring a snapshot on {hosts} and has moved data"))
@@ -143,7 +142,7 @@ def _open_restore_finding(run: ActiveRun | None) -> Finding | None:
     if run is None or run.kind != RESTORE:
         return None
     return (RESTORE_MOVED_DATA if run.has_moved_data else RESTORE_OPEN).build_finding(
-        None, run=run.run, hosts=", ".join(run.nodes)
+        None, run=run.run, hosts=", ".join(run.nodes), undo=Ours(("undo", run.run))
     )
 
 
@@ -159,7 +158,7 @@ BACKUPS_REMAIN = FindingType(
     "kept-data",
     Severity.INFO,
     N_("{runs} {what} on {names}"),
-    N_("once the cluster is healthy and you no longer need the backups: `fleetrecover clean {which}`"),
+    N_("once the cluster is healthy and you no longer need the backups: `{clean}`"),
     degrades=False,
 )
 
@@ -178,7 +177,7 @@ def remaining_backup_findings(survey: Survey) -> Iterator[Finding]:
         else (_("{count} finished runs left", count=len(runs)), "--finished")
     )
     what = _("{size:,.0f} MB of backups", size=size) if size >= 1 else _("less than 1 MB of files")
-    yield BACKUPS_REMAIN.build_finding(None, runs=who, what=what, names=names, which=word)
+    yield BACKUPS_REMAIN.build_finding(None, runs=who, what=what, names=names, clean=Ours(("clean", word)))
 
 
 def describe_open_restore(run: ActiveRun) -> tuple[str, str] | None:

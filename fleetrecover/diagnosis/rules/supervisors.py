@@ -9,11 +9,11 @@ from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import describe_instance, instance_noun_for
 from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, units_running_etcd_directly
-from fleetrecover.diagnosis.advice import systemd_inventory_advice
+from fleetrecover.diagnosis.advice import format_ssh_line, systemd_inventory_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
-from fleetrecover.language import N_, _, format_text
+from fleetrecover.language import N_, _, format_commands, format_text
 from fleetrecover.runtime import MANAGERS, Manager, find_container_managers, manual, uses_systemd_unit
 
 
@@ -148,5 +148,5 @@ def _other_etcd_unit_finding(survey: Survey, node: NodeFacts, starter: Superviso
         if_ours=""
         if node.containers
         else _("if it belongs to this cluster, {by_unit}; ", by_unit=systemd_inventory_advice(node, starter)),
-        disable=f"`{OnHost(survey.fleet, node.host, manual.disable_unit(starter.name))}`",
+        disable=format_commands(format_ssh_line(survey.fleet, node.host, manual.disable_unit(starter.name))),
     )

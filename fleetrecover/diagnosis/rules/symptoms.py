@@ -20,10 +20,10 @@ from fleetrecover.cluster.symptoms import (
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.callers import REJECTED_STRANGER, outside_callers_finding
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun, then_recover
+from fleetrecover.diagnosis.suggestions import OnHost, then_recover
 from fleetrecover.etcd.symptoms import WINDOW, Rejection
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.language import N_, Rerun, _, format_text, join_text
 from fleetrecover.runtime import manual
 
 _MINUTES = round(WINDOW / 60)

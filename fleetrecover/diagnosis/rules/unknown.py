@@ -10,7 +10,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.disks import build_disk_finding, given_up_disk_findings, group_nodes_by_absent_disk
 from fleetrecover.errors import MissingProgram
 from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, NodeFacts, Survey
-from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.language import N_, _, format_commands
 from fleetrecover.runtime import manual, runtime_name_of
 from fleetrecover.shell.node_programs import PROGRAMS, Need
 
@@ -146,7 +146,7 @@ def absent_disk_finding(survey: Survey, node: NodeFacts) -> Finding | None:
 def _absent_disk_group_finding(survey: Survey, disk: AbsentDisk, nodes: Sequence[NodeFacts]) -> Finding:
     if disk.is_link:
         lines = format_ssh_lines(survey.fleet, [(node.host, manual.make_directory(disk.path)) for node in nodes])
-        return build_disk_finding(_DANGLING_LINK, disk, nodes, _join_quoted_commands(lines))
+        return build_disk_finding(_DANGLING_LINK, disk, nodes, format_commands(*lines, separator=_(" and ")))
     declared = NOT_MOUNTED if disk.written is None else _OTHER_FILES_BELOW
     return build_disk_finding(declared, disk, nodes, _format_mount_commands(survey, disk, nodes))
 
@@ -157,11 +157,8 @@ def _format_mount_commands(survey: Survey, disk: AbsentDisk, nodes: Sequence[Nod
     command = manual.mount(disk.path)
     if disk.source.endswith(".mount"):
         command = manual.start_unit(posixpath.basename(disk.source))
-    return _join_quoted_commands([*stops, *format_ssh_lines(survey.fleet, [(node.host, command) for node in nodes])])
-
-
-def _join_quoted_commands(lines: Sequence[str]) -> str:
-    return join_text(_(" and "), (format_text("`{}`", line) for line in lines))
+    mounts = format_ssh_lines(survey.fleet, [(node.host, command) for node in nodes])
+    return format_commands(*stops, *mounts, separator=_(" and "))
 
 
 PROBE_FAILED = FindingType(

@@ -37,21 +37,15 @@ from fleetrecover.cluster.versions import (
 )
 from fleetrecover.diagnosis.advice import format_peer_url_update_line, format_ssh_line, is_rke
 from fleetrecover.diagnosis.data_advice import restore_database_advice, save_and_restore_advice
-from fleetrecover.diagnosis.finding import (
-    Finding,
-    FindingType,
-    Rule,
-    Severity,
-)
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice
+from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members, lacks_own_member
 from fleetrecover.facts import Container, NodeFacts, Survey
-from fleetrecover.language import N_, _, join_text
+from fleetrecover.language import N_, Ours, _, format_commands, join_text
 from fleetrecover.language.message import Message
 from fleetrecover.runtime import manual, runtime_of
-from fleetrecover.shell.syntax import quote
 from fleetrecover.util.text import format_version, parse_version_numbers
 
 FIRST = (3, 5)
@@ -68,7 +62,7 @@ GHOST, LEARNER, MISSING, MOVED = "ghost-member", "stale-learner", "member-not-st
 _SNAPSHOT = _(
     "wait until every member has taken a Raft snapshot (every 10,000 entries, or 100,000 in 3.5; see "
     "--snapshot-count). To force one, restart the members one at a time with --snapshot-count=100 and write 100 keys. "
-    "Then check again with `fleetrecover verify`"
+    "Then check again with `{verify}`"
 )
 
 
@@ -236,7 +230,7 @@ def _stale_membership_advice(kind: _Kind, version: tuple[int, ...], survey: Surv
     """Return the steps that bring the database's membership up to date."""
     if version >= READS and kind.code == MOVED:
         by = next(iter(survey.healthy_nodes), survey.nodes[0])
-        return f"`{format_peer_url_update_line(survey, by, [(member.id, member.peer_urls) for member in members])}`"
+        return format_commands(format_peer_url_update_line(survey, by, [(each.id, each.peer_urls) for each in members]))
     if version >= READS:
         if kind.code != GHOST:
             return save_and_restore_advice(survey, serves=True)
@@ -248,10 +242,10 @@ def _stale_membership_advice(kind: _Kind, version: tuple[int, ...], survey: Surv
             advice=save_and_restore_advice(survey, serves=True),
         )
     if version >= FIXES_MEMBERSHIP:
-        return _("restart etcd one member at a time, then check again with `fleetrecover verify`")
+        return _("restart etcd one member at a time, then check again with `{verify}`")
     return _(
         "before 3.6, upgrade every member to {version} or a later 3.5, one at a time. Then restart each once more, "
-        "since a restart fixes this only on members that are already upgraded. Check again with `fleetrecover verify`",
+        "since a restart fixes this only on members that are already upgraded. Check again with `{verify}`",
         version=format_version(FIXES_MEMBERSHIP),
     )
 
@@ -435,7 +429,7 @@ def _replace_container_advice(survey: Survey, node: NodeFacts, own: Container, i
         return None
     keep_as = f"{own.name}-{own.id[:12]}"
     command = OnHost(survey.fleet, node.host, manual.replace_container(rt.manual_commands, own.name, keep_as, create))
-    return render_advice(_RECREATE_ON_RKE if is_rke(survey) else _RECREATE, image=image, command=command)
+    return Message(_RECREATE_ON_RKE if is_rke(survey) else _RECREATE, image=image, command=command)
 
 
 _RECREATE = N_("recreate the container from {image}, which is on that host: `{command}`, then `{recover}`")
@@ -451,8 +445,8 @@ IMAGE_REJECTS_V2 = IMAGE_VERSION.with_wording(
         "has v2 store requests"
     ),
     N_(
-        "give {node} {replacement}, then run the same command again. Once all members are healthy, `fleetrecover "
-        "verify` shows what to remove before the upgrade"
+        "give {node} {replacement}, then run the same command again. Once all members are healthy, `{verify}` shows "
+        "what to remove before the upgrade"
     ),
 )
 
@@ -505,7 +499,7 @@ UNKNOWN_FLAG = FindingType(
     Severity.ERROR,
     N_("{node}: {instance} starts etcd {found} with {flags}, which that version rejects, so it exits at once"),
     N_(
-        "`fleetrecover run-config {node} --container {name}` prints its command. Recreate it without those flags "
+        "`{run_config}` prints its command. Recreate it without those flags "
         "(--experimental-X became --X or --feature-gates=X=true), then run the same command again"
     ),
     forbids=("reset", "repair", "start"),
@@ -521,7 +515,7 @@ def _unknown_flags_finding(
         instance=describe_instance(survey, node, own),
         found=format_version(found),
         flags=flags,
-        name=quote(own.name),
+        run_config=Ours(("run-config", node.name, "--container", own.name)),
     )
 
 

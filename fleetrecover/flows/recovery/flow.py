@@ -44,15 +44,11 @@ from fleetrecover.flows.salvage import precheck_databases
 from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, lock_nodes, run_flow
 from fleetrecover.inventory.comments import describe_commented_hosts
 from fleetrecover.kubernetes.losses import Losses
-from fleetrecover.language import _, code_to_message, join_text
+from fleetrecover.language import Ours, _, code_to_message, join_text
 from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.data_loss import assess_recovery_loss, refuse_grown_loss
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
-from fleetrecover.planning.recovery.fingerprint import (
-    describe_plan_changes,
-    fingerprint,
-    first_format_fingerprint,
-)
+from fleetrecover.planning.recovery.fingerprint import describe_plan_changes, fingerprint, first_format_fingerprint
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.records.saved_plan import SavedPlan
@@ -89,7 +85,7 @@ def _read_ahead(env: RecoverEnvironment, survey: Survey) -> None:
 
 SAVED_WITHOUT_BUMP = _(
     "The saved plan does not raise the revision, and runs as saved. Watchers may miss writes until you restart them. "
-    "To raise the revision, run `fleetrecover recover` without --plan."
+    "To raise the revision, run `{plain_recover}` without --plan."
 )
 
 Planned = tuple[Diagnosis, Plan]
@@ -195,7 +191,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
             ways = read_backups_for_undelete_advice(seen.survey, self.env.transport, plan.run)
             report = replace(report, next_steps=as_advice(*ways, report.next_steps), after_undelete=report.next_steps)
             if ways:  # the backups have the only copy of those keys
-                report = replace(report, cleaning="")
+                report = replace(report, cleaning=None)
         return replace(report, losses=seen.losses or run.losses, loss_window=diagnosis.loss_window(seen.survey))
 
     def build_end_record(self, result: RecoveryReport) -> Mapping[str, Any]:
@@ -222,7 +218,7 @@ def require_same_as_saved_plan(survey: Survey, plan: Plan, saved_plan: SavedPlan
         if run_dir is not None and not run_dir.stale:
             recorded_on.append(node.name)
     resumes_it = plan.resumed and plan.run == saved_plan.run
-    new_plan = _("make a new plan: fleetrecover plan")
+    new_plan = _("make a new plan: {command}", command=Ours(("plan",)))
     # A closed run's directories hold its backups, so its id cannot be used again.
     if recorded_on and not resumes_it:
         why = _(
@@ -271,7 +267,7 @@ def refuse_if_cluster_went_back(survey: Survey, later_survey: Survey) -> None:
                 earlier_revision=earlier_revision,
                 whose=whose,
             ),
-            hint=_("stop etcd on those members before more is written there; `fleetrecover diagnose` shows both sides"),
+            hint=_("stop etcd on those members before more is written there; `{diagnose}` shows both sides"),
         )
 
 

@@ -40,7 +40,6 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.contents import keep_revision_step
 from fleetrecover.diagnosis.rules.members import needs_etcd_user
 from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED, refuse_dead_hosts_that_respond
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.endings.conclusion import (
     LEFT_OUT,
     Conclusion,
@@ -72,7 +71,7 @@ from fleetrecover.flows.recovery.refusal import (
 from fleetrecover.flows.rke_sources import download_latest_attachments
 from fleetrecover.flows.salvage import check_files_and_compare_hashes
 from fleetrecover.flows.session import Environment, generate_run_id, raise_held_if_run_is_active
-from fleetrecover.language import _
+from fleetrecover.language import RECOVER, Rerun, _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.next_steps import as_advice
 from fleetrecover.planning.plan import Plan

@@ -7,10 +7,11 @@ from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
-from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
+from fleetrecover.diagnosis.suggestions import suggested_commands
 from fleetrecover.endings.next import find_blocker
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
+from fleetrecover.language import Rerun
 from fleetrecover.next_steps import Advice
 
 

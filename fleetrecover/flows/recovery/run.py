@@ -27,12 +27,7 @@ from fleetrecover.diagnosis.verification import (
     expect_hosts_as_members,
     highest_retained_revision,
 )
-from fleetrecover.endings.conclusion import (
-    Conclusion,
-    Excluded,
-    diagnose_and_verify,
-    explain_excluded_hosts,
-)
+from fleetrecover.endings.conclusion import Conclusion, Excluded, diagnose_and_verify, explain_excluded_hosts
 from fleetrecover.endings.next import decide_next_steps
 from fleetrecover.endings.run_advice import (
     CLEAN_FINISHED,
@@ -42,18 +37,9 @@ from fleetrecover.endings.run_advice import (
     missing_hosts_advice,
     stopped_units_advice,
 )
-from fleetrecover.errors import (
-    FleetRecoverError,
-    Refused,
-    StoppedPartWay,
-    Undetermined,
-    Unreachable,
-    strip_host_prefix,
-)
+from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, Undetermined, Unreachable, strip_host_prefix
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, mark_permanent_containers
-from fleetrecover.flows.last_checks import (
-    await_and_check_kubernetes,
-)
+from fleetrecover.flows.last_checks import await_and_check_kubernetes
 from fleetrecover.flows.leave_out import LeftOut, describe_continuation_run, journal_continuation_run
 from fleetrecover.flows.losses import compute_survivor_choice_losses
 from fleetrecover.flows.recovery.control_plane import ControlPlaneStarter
@@ -539,7 +525,7 @@ class RecoveryRun:
             has_backups=any(
                 run_dir.original or run_dir.elsewhere for node in latest_survey.nodes for run_dir in node.run_dirs
             ),
-            cleaning=CLEAN_FINISHED if can_clean else "",
+            cleaning=CLEAN_FINISHED if can_clean else None,
             method=self.method,
             excluded=(
                 *(excluded for excluded in self.excluded if excluded.host not in failed),

@@ -6,7 +6,6 @@ A step runs only if everything before it in the plan is done, so this is as safe
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from shlex import quote
 from typing import Any
 
 from fleetrecover import steps as s
@@ -14,7 +13,7 @@ from fleetrecover.apply.handlers import SINGLE_STEP
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import list_runs
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.endings.run_advice import FinalState
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, StoppedPartWay, UsageError
 from fleetrecover.etcd.leases import LeasedKeys
@@ -23,7 +22,7 @@ from fleetrecover.flows.leased_keys import collect_survivor_leased_keys, refuse_
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, diagnose_after_stop, survey_and_plan
 from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, run_flow
-from fleetrecover.language import _, format_text
+from fleetrecover.language import FabTask, Ours, Rerun, _, format_commands, format_text
 from fleetrecover.next_steps import Advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import fingerprint
@@ -111,9 +110,9 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
             # A reseed must install nothing until every host is staged, whatever fails meanwhile.
             raise Refused(
                 _("run {run} is a reseed, which cannot be run step by step; nothing was changed", run=plan.run),
-                hint=_("`fleetrecover recover` resumes it. Single steps only work for a reset"),
+                hint=_("`{plain_recover}` resumes it. Single steps only work for a reset"),
             )
-        task_options = _format_fab_options(sorted(self.options.dead), self.options.survivor)
+        task_options = list_fab_options(",".join(sorted(self.options.dead)), self.options.survivor)
         chosen, first = find_ready_task_steps(plan, self.task, self.host, task_options)
         if not chosen and agreed is None:
             if _has_task_nothing_to_do(survey, plan, self.task, self.host):
@@ -125,7 +124,9 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
                     task=self.task,
                     host=_(" on {host}", host=self.host) if self.host else "",
                 ),
-                hint=_("first {first}", first=first) if first else _("the plan has no such step left: see `fab plan`"),
+                hint=_("first {first}", first=first)
+                if first
+                else _("the plan has no such step left: see `{plan}`", plan=FabTask(("plan",))),
             )
         return Observation(survey, plan.run, (diagnosis, plan))
 
@@ -192,10 +193,10 @@ def _has_task_nothing_to_do(survey: Survey, plan: Plan, task: str, host: str | N
     return isinstance(left[0], s.AddMember) and len(survey.healthy_nodes) > 1
 
 
-def _format_fab_options(dead: Sequence[str], survivor: str | None) -> str:
-    """Return a task's options. Fabric takes the dead hosts as one list."""
-    given = {"dead": ",".join(dead), "survivor": survivor}
-    return "".join(f" --{name} {quote(value)}" for name, value in given.items() if value)
+def list_fab_options(dead: str | None, survivor: str | None) -> tuple[str, ...]:
+    """Return the options that the next task repeats. Fabric takes the dead hosts as one list, with commas."""
+    given = {"--dead": dead, "--survivor": survivor}
+    return tuple(word for option, value in given.items() if value for word in (option, value))
 
 
 def rewrite_advice_for_fab(advice: Advice, task: str, survivor: str | None) -> Advice:
@@ -206,7 +207,7 @@ def rewrite_advice_for_fab(advice: Advice, task: str, survivor: str | None) -> A
             return value
         if value.arguments not in (("recover",), recover_command_with_survivor(survivor or "").arguments):
             return value
-        return f"fab {task}{_format_fab_options(value.dead, survivor)}"
+        return FabTask((task, *list_fab_options(",".join(value.dead), survivor)))
 
     return advice.map_fields(rewrite_command)
 
@@ -222,7 +223,9 @@ def build_task_failure_error(task: str, node: str, error: FleetRecoverError) -> 
     ).record_failures({node: error})
 
 
-def find_ready_task_steps(plan: Plan, task: str, host: str | None, options: str = "") -> tuple[tuple[s.Step, ...], str]:
+def find_ready_task_steps(
+    plan: Plan, task: str, host: str | None, options: Sequence[str] = ()
+) -> tuple[tuple[s.Step, ...], str]:
     """Return this task's steps that are ready, and a description of the step that blocks the others."""
     # A member that has joined is restarted in its own container. In the order of `fab --list`, `promote` does that.
     restarts = task == "promote" and plan.resumed and plan.remedy in (Remedy.REPAIR, Remedy.FINISH)
@@ -235,7 +238,7 @@ def find_ready_task_steps(plan: Plan, task: str, host: str | None, options: str 
 
 
 def find_ready_steps(
-    plan: Plan, is_wanted: Callable[[s.Step], bool], options: str = ""
+    plan: Plan, is_wanted: Callable[[s.Step], bool], options: Sequence[str] = ()
 ) -> tuple[tuple[s.Step, ...], str]:
     """Return the wanted steps that are ready, and a description of the step that blocks the others.
 
@@ -269,17 +272,16 @@ def list_step_nodes(steps: Sequence[s.Step]) -> list[str]:
     return list(dict.fromkeys(step.node for step in own or steps))
 
 
-def describe_command_for_step(step: s.Step, options: str = "") -> str:
+def describe_command_for_step(step: s.Step, options: Sequence[str] = ()) -> str:
     """Return the command that runs a step, with the step's name: a `fab` task, or else `fleetrecover recover`."""
-    typed = f"`fab {step.tasks[0]}{options}`" if step.tasks else "`fleetrecover recover`"
-    return _describe_typed_step(typed, step)
+    return _describe_typed_step(FabTask((step.tasks[0], *options)) if step.tasks else Ours(("recover",)), step)
 
 
-def _describe_typed_step(typed: str, step: s.Step) -> str:
-    return _("{step}, on {node}: {commands}", commands=typed, step=step.words, node=step.node)
+def _describe_typed_step(typed: Ours, step: s.Step) -> str:
+    return _("{step}, on {node}: {commands}", commands=format_commands(typed), step=step.words, node=step.node)
 
 
-def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options: str = "") -> str:
+def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options: Sequence[str] = ()) -> str:
     """Return the next command after these steps of the plan are done. A task repeats `options`."""
     left = [step for step in plan.steps if all(step is not each for each in finished_steps)]
     if left:
@@ -287,9 +289,9 @@ def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options:
         command = describe_command_for_step(following, options)
         has_joined = any(isinstance(step, s.Join) for step in finished_steps)
         if following.tasks == ("start",) and has_joined and not any(isinstance(step, s.Promote) for step in left):
-            command = _describe_typed_step(f"`fab promote{options}`", following)  # it ends the runbook's loop
+            command = _describe_typed_step(FabTask(("promote", *options)), following)  # it ends the runbook's loop
         return command
-    return _("every step is done. Verify the cluster and finish the run: `fleetrecover recover`")
+    return _("every step is done. Verify the cluster and finish the run: `{plain_recover}`")
 
 
 def was_plan_confirmed_earlier(plan: Plan) -> bool:

@@ -19,12 +19,12 @@ from typing import IO
 from fleetrecover import bounds
 from fleetrecover.cluster.members import addresses_of
 from fleetrecover.diagnosis.installers import rke_restore_advice
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.snapshot import has_checksum_trailer
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.flows.rke_sources import list_rke_sources_in_snapshot, write_state_zip
-from fleetrecover.language import _
+from fleetrecover.language import Local, Rerun, _
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.records.journal import create_cluster_directory, state_directory
 from fleetrecover.runtime import manual
@@ -155,7 +155,7 @@ def _prepare_zip(survey: Survey, node: NodeFacts, file: Obtained, directory: Pat
         "`{send}`, then `{place}`",
         path=path,
         node=node.name,
-        send=f"{receiving} <{quote(str(path))}",
+        send=Local(f"{receiving} <{quote(str(path))}"),
         place=OnHost(survey.fleet, node.host, manual.place_rke_snapshot(path.name)),
     )
     return name, [step]

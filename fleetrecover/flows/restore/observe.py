@@ -28,15 +28,7 @@ from fleetrecover.diagnosis.rules.damage import can_compare_contents
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
-from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import (
-    FleetRecoverError,
-    FormatError,
-    InputError,
-    Refused,
-    RemoteError,
-    Undetermined,
-)
+from fleetrecover.errors import FleetRecoverError, FormatError, InputError, Refused, RemoteError, Undetermined
 from fleetrecover.facts import RESTORE, NodeFacts, Survey
 from fleetrecover.flows.history import open_history_reader
 from fleetrecover.flows.new_hosts import (
@@ -50,7 +42,7 @@ from fleetrecover.flows.rke_sources import read_snapshot_attachments
 from fleetrecover.flows.salvage import check_unresponsive_for_damage, describe_writes_after_snapshot
 from fleetrecover.flows.session import Environment, generate_run_id, raise_held_if_run_is_active
 from fleetrecover.inventory.rke_state import has_encryption_key
-from fleetrecover.language import _, format_text
+from fleetrecover.language import Ours, Rerun, _, format_text
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreInputs, RestorePlan, is_restore_binding
 from fleetrecover.planning.restore.new_hosts import Made, data_and_wal_dirs_by_host
@@ -70,9 +62,7 @@ from fleetrecover.snapshots.from_member import MemberFetcher, parse_member_db_lo
 from fleetrecover.snapshots.kept import GivenUp, describe_coming_moves
 from fleetrecover.snapshots.kubernetes import count_encrypted_objects
 from fleetrecover.snapshots.latest import Latest
-from fleetrecover.snapshots.listing import (
-    resolve_local_file,
-)
+from fleetrecover.snapshots.listing import resolve_local_file
 from fleetrecover.snapshots.marks import list_revisions_lost_by_restore
 from fleetrecover.snapshots.names import parse_exact_time
 from fleetrecover.snapshots.transfer import Obtained, Progress, ignore_progress
@@ -375,7 +365,7 @@ class RestorePlanner:
         if note is not None and at is not None and at.revision not in (0, note.get("revision")):
             raise Refused(
                 _("the open run restores revision {revision}; nothing was changed", revision=note.get("revision")),
-                hint=_("give that revision to resume it, or run `fleetrecover undo --last` first"),
+                hint=_("give that revision to resume it, or run `{undo}` first", undo=Ours(("undo", "--last"))),
             )
         if note is not None and (at is not None or (path is None and note.get("snapshot") == name)):
             # Prefer the copy already on the nodes: the workstation or host that had the original may be gone.

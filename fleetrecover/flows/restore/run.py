@@ -108,8 +108,8 @@ def _trial_boot_with_hint(driver: Driver, step: s.TrialBoot, *, auth: bool) -> s
         return trial_boot_snapshot(driver, step, auth=auth)
     except CommandFailed as error:
         error.hint = error.hint or _(
-            "if the error is about the snapshot, undo this run and restore another one: `fleetrecover snapshot list`. "
-            "If it is about the host, remove its cause and run the same command again"
+            "if the error is about the snapshot, undo this run and restore another one: `{snapshot_list}`. If it is "
+            "about the host, remove its cause and run the same command again"
         )
         raise
 
@@ -241,7 +241,7 @@ class RestoreRun:
             kubernetes=kubernetes,
             next_steps=as_advice(later_runs, kubernetes.advice, remaining, as_advice(kept, schedules).postponed()),
             lacks_members=bool(_members_to_bring_back(latest_survey, plan)),
-            cleaning=CLEAN_FINISHED if closed and not plan.left_out else "",
+            cleaning=CLEAN_FINISHED if closed and not plan.left_out else None,
         )
 
     def _prepare_remaining_work(self, survey: Survey, latest_survey: Survey, plan: RestorePlan) -> Advice | str:

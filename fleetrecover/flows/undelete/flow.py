@@ -26,7 +26,6 @@ from fleetrecover.apply.undelete import (
 from fleetrecover.cluster.distributions import lacks_etcd_binaries
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import CheckFailed, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.flows.history import HistoryReader, OpenHistory, open_history_reader
@@ -61,7 +60,7 @@ from fleetrecover.history.undelete.planner import UndeletePlan, format_key_name,
 from fleetrecover.history.undelete.rules import Obstacle
 from fleetrecover.kubernetes.losses import REGISTRY, Losses
 from fleetrecover.kubernetes.objects import NAMESPACES, is_encrypted
-from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.language import Local, Rerun, _, format_text, join_text, pluralize
 from fleetrecover.model import Host
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
@@ -276,7 +275,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         }
 
     def apply_plan(self, seen: Observation[UndeletePlan], handle: RunHandle) -> UndeleteReport:
-        command = str(self.options.build_rerun_command(seen.plan.revision))
+        command = self.options.build_rerun_command(seen.plan.revision)
         survey, plan, env = seen.survey, seen.plan, self.env
         report = replace(self.build_report(plan, "undeleted"), run=seen.run)
         driver = handle.build_driver(env, survey, {})
@@ -365,7 +364,10 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         elif result.vanished:
             hint = _("stop any operator or GitOps tool that deletes them, then run the same command again")
         elif result.unbound:
-            hint = _("`kubectl get pv` shows whether the old volumes exist, and which claims they have")
+            hint = _(
+                "`{kubectl}` shows whether the old volumes exist, and which claims they have",
+                kubectl=Local("kubectl get pv"),
+            )
         else:
             hint = _("read the log of kube-controller-manager, then run the same command again")
         raise CheckFailed(join_text("; ", failures), hint=hint)

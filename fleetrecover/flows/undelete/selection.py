@@ -6,7 +6,6 @@ It can miss other keys of the same deletion, and changes that were made just bef
 from collections.abc import Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.flows.history import OpenHistory
@@ -28,11 +27,11 @@ from fleetrecover.history.undelete.planner import (
 from fleetrecover.history.undelete.rules import Obstacle, RunningCluster
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.objects import NAMESPACES, ObjectName, object_name_of
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Rerun, _, join_text
 from fleetrecover.shell.history import split_into_txn_batches
 from fleetrecover.util.moments import Moment
 
-FROM_A_SNAPSHOT = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")
+FROM_A_SNAPSHOT = _("`{snapshot_list}` shows the snapshots; --from takes the objects from one of them")
 """The hint of a refusal whose cause may lie before the history."""
 _LISTS = _("`{history}` lists what was deleted", history=Rerun(("history",)))
 

@@ -7,19 +7,10 @@ from typing import Any
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.endings.run_advice import failed_checks_detail_and_advice
-from fleetrecover.errors import (
-    Refused,
-    StoppedPartWay,
-)
+from fleetrecover.errors import Refused, StoppedPartWay
 from fleetrecover.facts import Survey
 from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
-from fleetrecover.flows.session import (
-    Flow,
-    Observation,
-    RunHandle,
-    raise_held_if_run_is_active,
-    run_flow,
-)
+from fleetrecover.flows.session import Flow, Observation, RunHandle, raise_held_if_run_is_active, run_flow
 from fleetrecover.flows.undo.flow import UndoEnvironment, UndoReport, build_undo_driver, resolve_run_on_nodes
 from fleetrecover.flows.verification import verify_cluster
 from fleetrecover.language import _, join_text
@@ -120,5 +111,5 @@ def require_healthy_cluster(verification: Verification) -> None:
                 "the cluster is not healthy, so the backups may still be needed; nothing was removed ({failed_checks})",
                 failed_checks=bad,
             ),
-            hint=_("see `fleetrecover verify`"),
+            hint=_("see `{verify}`"),
         )

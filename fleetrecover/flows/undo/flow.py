@@ -20,7 +20,6 @@ from fleetrecover.cluster.runs import find_previous_run, find_run_id_on_nodes, r
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.diagnosis.rules.reachability import Again
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.endings.run_advice import FinalState, reconnect_advice, restart_clients_advice
 from fleetrecover.errors import (
@@ -51,14 +50,11 @@ from fleetrecover.flows.session import (
 )
 from fleetrecover.flows.undo.revision import may_have_served, raise_revision_for_undo
 from fleetrecover.kubernetes.losses import Losses
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import RECOVER, Ours, Rerun, _, format_text, join_text
 from fleetrecover.model import Host
 from fleetrecover.next_steps import Advice, NextStep, as_advice
 from fleetrecover.planning.undo import planner as u
-from fleetrecover.planning.undo.clean import (
-    AcceptedLoss,
-    CleanPlan,
-)
+from fleetrecover.planning.undo.clean import AcceptedLoss, CleanPlan
 from fleetrecover.planning.undo.revision import (
     find_raising_run,
     has_undo_begun_to_hold,
@@ -326,7 +322,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         build_undo_driver(self.env, survey, handle).run_stages_despite_failures(dependents)
         stopped = _build_unfinished_raise_error(survey, error.problem)
         # The recovery's own advice would be `recover`, which refuses while this undo is open.
-        stopped.hint = _("remove the cause, then finish the undo: `fleetrecover undo {run}`", run=plan.run)
+        stopped.hint = _("remove the cause, then finish the undo: `{undo}`", undo=Ours(("undo", plan.run)))
         return stopped.record_failures({**stopped.failures, **error.failures})
 
     def undo_later_run(
@@ -421,7 +417,7 @@ def resolve_run_on_nodes(survey: Survey, run_name: str) -> str:
                 error=error.message,
                 unreachable=", ".join(away),
             ),
-            hint=_("`fleetrecover survey` shows why; then run the same command again"),
+            hint=_("`{survey}` shows why; then run the same command again"),
         ) from error
 
 
@@ -461,9 +457,9 @@ def _refuse_unknown_write_loss(plan: u.UndoPlan, accepted_loss: AcceptedLoss) ->
                 run=plan.run,
             ),
             hint=_(
-                "{instead}; to accept the loss: `fleetrecover undo {run} --accept-loss unknown`",
+                "{instead}; to accept the loss: `{undo}`",
                 instead=plan.instead,
-                run=plan.run,
+                undo=Ours(("undo", plan.run, "--accept-loss", "unknown")),
             ),
         )
     if plan.discards_unknown_writes and not accepted_loss.unknown:
@@ -552,7 +548,7 @@ def _verify_undo_and_report(
                 "all steps completed, but the nodes differ from their state before the run: {differences}",
                 differences=join_text("; ", wrong),
             ),
-            hint=_("see `fleetrecover survey`"),
+            hint=_("see `{survey}`"),
         )
     return UndoReport(
         run=plan.run,

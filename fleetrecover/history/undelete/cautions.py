@@ -97,7 +97,7 @@ def missing_resources_warnings(
         if any(each.key not in wanted and not history.get(each.key) for each in resources):
             yield _(
                 "{name} comes back without its resources. Repeat the command that left them out, or bring back their "
-                "row of `fleetrecover history`",
+                "row of `{history}`",
                 name=object_name_of(write.key),
             )
 

@@ -5,7 +5,6 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
 
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.history import helm
 from fleetrecover.history.dependencies import last_volume_version_if_retained
@@ -31,7 +30,7 @@ from fleetrecover.kubernetes.objects import (
     ObjectName,
     object_name_of,
 )
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Rerun, _, join_text
 from fleetrecover.shell.history import split_into_txn_batches
 
 _EDIT_MANUALLY = _("Edit it by hand. Deleting it can destroy data.")

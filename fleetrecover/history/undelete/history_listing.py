@@ -7,14 +7,13 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.history.deletions import Deletion, Scope
 from fleetrecover.history.dependencies import find_object_dependencies
 from fleetrecover.history.recurrence import ROUNDS
 from fleetrecover.history.terminating import Terminating
 from fleetrecover.kubernetes import objects
-from fleetrecover.language import _
+from fleetrecover.language import Rerun, _
 
 _ROWS = 10
 

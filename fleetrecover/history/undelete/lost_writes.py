@@ -7,7 +7,6 @@ from dataclasses import KW_ONLY, dataclass, replace
 from fleetrecover import bounds
 from fleetrecover.cluster.lineage import ForkPoint
 from fleetrecover.cluster.replica import DataLoss
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.etcd.requests import Request, iter_requests_backwards
@@ -17,7 +16,7 @@ from fleetrecover.history.undelete.planner import Wanted, format_key_name, plan_
 from fleetrecover.history.undelete.rules import RunningCluster
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.losses import Effect, Losses, classify_key, summarize_losses
-from fleetrecover.language import _, join_text, ngettext, pluralize
+from fleetrecover.language import Rerun, _, join_text, ngettext, pluralize
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.shell.history import StoredKey
 from fleetrecover.util.run_names import short_run_id

@@ -5,7 +5,6 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 
 from fleetrecover import bounds
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.history import helm
@@ -25,13 +24,7 @@ from fleetrecover.history.undelete.cautions import (
     replacement_warnings,
     service_address_warnings,
 )
-from fleetrecover.history.undelete.conflicts import (
-    ClusterAfter,
-    Conflict,
-    Protections,
-    Rehearsal,
-    find_conflict,
-)
+from fleetrecover.history.undelete.conflicts import ClusterAfter, Conflict, Protections, Rehearsal, find_conflict
 from fleetrecover.history.undelete.helm_records import find_inconsistent_helm_records
 from fleetrecover.history.undelete.order import may_trigger_controllers, order_writes_safely, owner_chain
 from fleetrecover.history.undelete.rules import (
@@ -47,7 +40,7 @@ from fleetrecover.kubernetes import content, objects
 from fleetrecover.kubernetes.live_fields import preserve_live_values
 from fleetrecover.kubernetes.losses import Effect, Losses, summarize_losses
 from fleetrecover.kubernetes.objects import CLAIMS, NAMESPACES, VOLUMES, ObjectMetadata, ObjectName, object_name_of
-from fleetrecover.language import _, join_text, ngettext
+from fleetrecover.language import Rerun, _, join_text, ngettext
 from fleetrecover.shell.history import split_into_txn_batches
 
 
@@ -178,7 +171,7 @@ _HARMLESS = frozenset({_LEASED, _REPLACED, _TERMINATING, _EXPIRED, _PENDING})
 _ORPHANED = Obstacle("owner", _("their owner is gone, so Kubernetes would delete them"))
 _ERASED = Obstacle("erased", _("they were erased, and their claims were made again on other volumes"))
 _STILL_TERMINATING = Obstacle(
-    "still-terminating", _("they are still terminating; `fleetrecover history` shows how to keep a claim's data")
+    "still-terminating", _("they are still terminating; `{history}` shows how to keep a claim's data")
 )
 
 
@@ -212,8 +205,8 @@ def refuse_terminating(cluster: RunningCluster, keys: Iterable[bytes]) -> None:
         # Once the deletion has finished, a volume with the policy Delete is destroyed.
         retain = retain_volumes_advice(key, cluster.keys_under, cluster.values)
         then = _(
-            "`fleetrecover history` shows what holds the deletion up, and whether the object can come back. If it can, run "
-            "the same command again once it is gone"
+            "`{history}` shows what holds the deletion up, and whether the object can come back. If it can, run the "
+            "same command again once it is gone"
         )
         raise Refused(
             _("{name} is still terminating; nothing was changed", name=object_name_of(key)),

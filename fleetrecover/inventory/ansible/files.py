@@ -15,7 +15,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible.groups import Groups, Variables
 from fleetrecover.inventory.ansible.ini import parse_ini_inventory
 from fleetrecover.inventory.ansible.yaml import Vaulted, add_json_inventory, add_yaml_inventory, parse_ansible_yaml
-from fleetrecover.language import _, format_text
+from fleetrecover.language import Local, _, format_text
 from fleetrecover.util import files as input_files
 from fleetrecover.util.documents import OverLimit, check_yaml_limits
 
@@ -117,8 +117,8 @@ def _read_inventory_file(path: Path, groups: Groups) -> None:
         raise InputError(
             _("{path}: only Ansible can read a TOML inventory", path=path),
             hint=_(
-                "run `ansible-inventory -i {path} --list > inventory.json`, then give --from inventory.json",
-                path=shlex.quote(str(path)),
+                "run `{export}`, then give --from inventory.json",
+                export=Local(f"ansible-inventory -i {shlex.quote(str(path))} --list > inventory.json"),
             ),
         )
     try:

@@ -6,10 +6,9 @@ from itertools import takewhile
 from fleetrecover.cluster.histories import History
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.replica import loss_of_replacing
-from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Ours, _, format_commands, join_text
 from fleetrecover.planning.plan import Plan
 from fleetrecover.steps import BackUpData, OpenRun, Stage, StageName, StopDependents, build_stage
 from fleetrecover.survivor.choice import Choice, ProofKind
@@ -23,7 +22,7 @@ def require_plan_still_holds(
     `confirmed_plan` and `choice` were confirmed; `new_plan` and `new_choice` come from a survey of the stopped nodes,
     whose logs are final. Raises StoppedPartWay otherwise: etcd is stopped, but no data has been moved.
     """
-    undo = _("`fleetrecover undo` to start etcd again")
+    undo = _("`{undo}` to start etcd again", undo=Ours(("undo",)))
     if new_plan is None or new_plan.survivor != confirmed_plan.survivor:
         other = (new_plan.survivor if new_plan else None) or "nobody"
         raise StoppedPartWay(
@@ -86,7 +85,7 @@ def require_side_still_empty(confirmed: Survey, fenced: Survey, given_up: Collec
                 hosts=", ".join(final.hosts),
                 side=History(tuple(map(fenced.node, final.hosts))).describe(positions=False),
             ),
-            hint=_("`fleetrecover diagnose` shows both sides, and the command that keeps each"),
+            hint=_("`{diagnose}` shows both sides, and the command that keeps each"),
         )
 
 
@@ -116,7 +115,7 @@ def require_survivor_caught_up(survey: Survey, survivor: str, given_up: Collecti
                 survivor=survivor,
                 others=", ".join(ahead),
             ),
-            hint=f"`{recover_command_with_survivor(best)}`",
+            hint=format_commands(Ours(("recover", "--survivor", best))),
         )
 
 

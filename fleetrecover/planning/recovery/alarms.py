@@ -59,7 +59,7 @@ def _require_can_defragment(survey: Survey, nodes: Sequence[NodeFacts]) -> None:
                     free=node.data.free / 1e6,
                     path=node.data.path,
                 ),
-                hint=_("free some space there, then run `fleetrecover recover`"),
+                hint=_("free some space there, then run `{plain_recover}`"),
             )
 
 

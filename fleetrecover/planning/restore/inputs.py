@@ -6,11 +6,11 @@ from typing import Any
 
 from fleetrecover.cluster.members import ClusterMember, host_of_url, peer_endpoint
 from fleetrecover.cluster.runs import ActiveRun, run_by_id
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import RESTORE, Definition, LiveMember, NodeFacts, Survey
 from fleetrecover.kubernetes.losses import Losses
+from fleetrecover.language import Rerun
 from fleetrecover.shell.kubernetes import EncryptionKeys
 from fleetrecover.shell.packed import PackedDatabase
 from fleetrecover.shell.restore import RestoreState, RestoreTool

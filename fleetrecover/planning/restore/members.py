@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import compute_cluster_id, compute_member_id
 from fleetrecover.facts import Definition, NodeFacts, Restored, Survey
-from fleetrecover.language import _, format_text
+from fleetrecover.language import Ours, _, format_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import require_reproducible_definition
 from fleetrecover.planning.plan import LeftOutReason
@@ -33,7 +33,7 @@ def select_restore_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]
             ctx.leave_out(
                 node,
                 LeftOutReason.RESTORE_UNDER_WAY,
-                _("the restore began without it: `fleetrecover recover` adds it afterwards"),
+                _("the restore began without it: `{plain_recover}` adds it afterwards"),
             )
         elif not ctx.leave_out_if_absent(node):
             found.append(node)
@@ -221,7 +221,7 @@ def restored_initial_cluster(
                     hosts=", ".join(hosts),
                     here=", ".join(here),
                 ),
-                hint=_("`fleetrecover undo {run}`, then restore again", run=ctx.run),
+                hint=_("`{undo}`, then restore again", undo=Ours(("undo", ctx.run))),
             )
         return listed
     found: dict[str, tuple[str, ...]] = {}

@@ -24,7 +24,7 @@ from fleetrecover.cluster.runs import ActiveRun, Run, can_undo, find_open_run, r
 from fleetrecover.cluster.supervisors import is_recreated_by_unit
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.facts import RESTORE, Survey
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Ours, _, join_text
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.guards import blocking_finding
@@ -74,10 +74,7 @@ def make_restore_plan(
         finish = (
             ""
             if same
-            else _(
-                "finish it with `fleetrecover snapshot restore {snapshot}`, or ",
-                snapshot=quote(str(note.get("snapshot"))),
-            )
+            else _("finish it with `{restore}`, or ", restore=Ours(("snapshot", "restore", str(note.get("snapshot")))))
         )
         raise Refused(
             _(
@@ -85,7 +82,7 @@ def make_restore_plan(
                 run_open=run_open,
                 snapshot=note.get("snapshot"),
             ),
-            hint=_("{finish}roll it back: `fleetrecover undo {run_open}`", finish=finish, run_open=run_open),
+            hint=_("{finish}roll it back: `{undo}`", finish=finish, undo=Ours(("undo", run_open))),
         )
     if ours is not None and note is not None:
         _refuse_empty_quorum(survey, run_by_id(survey, ours.run), inputs, len(note.get("hosts", ())))
@@ -169,9 +166,9 @@ def _build_changed_name_refusal(run: Run, note: Mapping[str, Any], inputs: Resto
         old_revision=note.get("revision"),
     )
     hint = _(
-        "to restore revision {revision}, run `fleetrecover undo {run}`, which stops nothing, and then the same command again",
+        "to restore revision {revision}, run `{undo}`, which stops nothing, and then the same command again",
         revision=chosen.revision,
-        run=run.id,
+        undo=Ours(("undo", run.id)),
     )
     for node, run_dir in run.dirs:
         if "snapshot.db" in inputs.states.get(node.name, RestoreState()).parts:
@@ -195,8 +192,8 @@ def _refuse_empty_quorum(survey: Survey, run: Run, inputs: RestoreInputs, voters
             _("the data that run {run} has restored is gone from {hosts}", run=run.id, hosts=", ".join(lost)),
             hint=_(
                 "roll the run back, which keeps the remaining members' newer data as a backup, and then restore again: "
-                "`fleetrecover undo {run}`",
-                run=run.id,
+                "`{undo}`",
+                undo=Ours(("undo", run.id)),
             ),
         )
 
@@ -205,7 +202,7 @@ def _refuse_other_open_run(survey: Survey, open_run: ActiveRun | None) -> None:
     # The only copy of a member's data may be in that run's directory, where a restore would not back it up.
     if open_run is not None and open_run.kind != RESTORE and open_run.has_moved_data:
         back = (
-            _(", or roll it back with `fleetrecover undo {run}`", run=open_run.run)
+            _(", or roll it back with `{undo}`", undo=Ours(("undo", open_run.run)))
             if can_undo(survey, open_run.run)
             else ""
         )
@@ -216,7 +213,7 @@ def _refuse_other_open_run(survey: Survey, open_run: ActiveRun | None) -> None:
                 kind=open_run.kind,
                 nodes=", ".join(open_run.nodes),
             ),
-            hint=_("finish it with `fleetrecover recover`{rollback}", rollback=back),
+            hint=_("finish it with `{plain_recover}`{rollback}", rollback=back),
         )
 
 

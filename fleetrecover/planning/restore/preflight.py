@@ -11,10 +11,10 @@ from fleetrecover.diagnosis.rules.members import access_denied_finding, leader_w
 from fleetrecover.diagnosis.rules.reachability import unaccounted_voters_finding, unresponsive_finding
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.rules.versions import MANUAL_RECOVERY, SUPPORTED
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.language import Local, Rerun, _, format_commands, format_text, join_text, ngettext, pluralize
 from fleetrecover.planning.restore.inputs import RestoreInputs, has_restore_moved_data, is_from_other_cluster
 from fleetrecover.runtime import manual, uses_systemd_unit
 from fleetrecover.shell.restore import RestoreTool
@@ -198,7 +198,7 @@ def build_missing_etcdutl_error(survey: Survey, tools: Mapping[str, RestoreTool]
         # sudo cannot ask for a password while the file is the standard input.
         receive = OnHost(survey.fleet, host, manual.receive_private_file("etcdutl"), as_login=True)
         install = OnHost(survey.fleet, host, manual.install_program("etcdutl"))
-        lines += [format_text("`{}`", f"{receive} <etcdutl"), format_text("`{}`", install)]
+        lines += [format_commands(Local(f"{receive} <etcdutl")), format_text("`{}`", install)]
     hint = _(
         "put etcdutl from the release archive of etcd {version} into this directory, and install it: {commands}, "
         "then run the same command again",

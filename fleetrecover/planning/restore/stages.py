@@ -15,7 +15,7 @@ from fleetrecover.cluster.obstacles import exclude_supplied_paths
 from fleetrecover.cluster.supervisors import units_starting_etcd
 from fleetrecover.cluster.symptoms import CORRUPT, raised_alarm_kinds
 from fleetrecover.facts import RESTORE, Definition, NodeFacts, Role
-from fleetrecover.language import _
+from fleetrecover.language import Typed, _
 from fleetrecover.planning.certificates import with_certificates_stage
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import fleet_restart_policy, note_incomplete_copies, start_original_step
@@ -207,7 +207,7 @@ def _with_systemd_unit_stages(
                     "the unit {unit} on {node}, which is declared dead, stays blocked: run `{disable}` "
                     "there before you clean this run",
                     unit=step.unit,
-                    disable=manual.disable_unit(step.unit),
+                    disable=Typed(manual.disable_unit(step.unit)),
                     node=node.name,
                 )
             )

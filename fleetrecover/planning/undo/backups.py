@@ -47,12 +47,12 @@ def restore_backup_advice(survey: Survey, run: str, *, are_all_seen: bool = Fals
 def _restore_survivor_backup_advice(survey: Survey, run: str) -> str:
     kept = [(node, run_dir) for node, run_dir in run_by_id(survey, run).dirs if run_dir.original]
     if not kept:
-        return _("`fleetrecover verify` checks the cluster")
+        return _("`{verify}` checks the cluster")
     survivors = (each for each in kept if each[1].manifest is not None and each[1].manifest.survivor == each[0].name)
     node, run_dir = next(survivors, kept[0])
     return _(
-        "`fleetrecover verify` checks the cluster. To return every member to the data that {best} had before that "
-        "run, and lose all later writes: {line}",
+        "`{verify}` checks the cluster. To return every member to the data that {best} had before that run, and lose "
+        "all later writes: {line}",
         best=node.name,
         line=restore_own_database_advice(node, "--replace-living", where=posixpath.join(run_dir.path, "original")),
     )
@@ -112,7 +112,7 @@ def _list_backups_advice(backups: Sequence[Backup]) -> Advice:
     """Return one alternative for each readable backup, the highest revision first."""
     readable = [(node, data) for node, data in backups if data.revision is not None]
     if not readable:
-        return as_advice(_("no backup can be read. `fleetrecover snapshot list` shows what else can be restored"))
+        return as_advice(_("no backup can be read. `{snapshot_list}` shows what else can be restored"))
     steps = [NextStep(_("choose a backup yourself, because no majority of the old members confirms the latest"))]
     for node, data in sorted(readable, key=lambda backup: -(backup[1].revision or 0)):
         command = restore_own_database_advice(node, "--replace-living", where=data.part)

@@ -10,7 +10,7 @@ from fleetrecover.cluster.runs import can_undo, list_runs, run_by_id, run_kind_o
 from fleetrecover.diagnosis.data_advice import restore_newer_backup_advice
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import Ours, _, format_text, join_text
 from fleetrecover.language.message import format_bullet_list
 from fleetrecover.planning.undo.cancel import plan_cancel_idle_undos
 from fleetrecover.planning.undo.planner import why_unreachable
@@ -42,9 +42,9 @@ def refuse_any_unaccepted_loss(survey: Survey, runs: Sequence[str], accepted_los
     raise Refused(
         _("deleting these backups can lose writes permanently: {losses}", losses=losses),
         hint=_(
-            "to accept the loss for {runs}: `fleetrecover clean --finished --accept-loss {loss}`",
+            "to accept the loss for {runs}: `{clean}`",
             runs=", ".join(refusals),
-            loss=needed.cli_argument,
+            clean=Ours(("clean", "--finished", "--accept-loss", needed.cli_argument)),
         ),
     )
 
@@ -104,10 +104,9 @@ def refuse_unaccepted_loss(survey: Survey, run: str, accepted_loss: AcceptedLoss
                 else ""
             ),
             hint=_(
-                "to accept the loss: `fleetrecover clean {run} --accept-loss {loss}`{rollback}",
-                run=run,
-                loss=loss,
+                "to accept the loss: `{clean}`{rollback}",
                 rollback=back,
+                clean=Ours(("clean", run, "--accept-loss", loss)),
             ),
         )
     if found.v2_hosts and not accepted_loss.unknown:
@@ -117,9 +116,8 @@ def refuse_unaccepted_loss(survey: Survey, run: str, accepted_loss: AcceptedLoss
                 hosts=", ".join(found.v2_hosts),
             ),
             hint=_(
-                "once the clients have their v2 keys again, accept the loss: `fleetrecover clean {run} --accept-loss {loss}`",
-                run=run,
-                loss=AcceptedLoss(found.count, unknown=True).cli_argument,
+                "once the clients have their v2 keys again, accept the loss: `{clean}`",
+                clean=Ours(("clean", run, "--accept-loss", AcceptedLoss(found.count, unknown=True).cli_argument)),
             ),
         )
     if found.unknown and not accepted_loss.unknown:
@@ -129,10 +127,9 @@ def refuse_unaccepted_loss(survey: Survey, run: str, accepted_loss: AcceptedLoss
                 unknown=join_text("; ", found.unknown),
             ),
             hint=_(
-                "`fleetrecover inspect` reads a copy of a backup; to accept any loss: `fleetrecover clean {run} "
-                "--accept-loss {loss}`",
-                run=run,
-                loss=AcceptedLoss(found.count, unknown=True).cli_argument,
+                "`{inspect}` reads a copy of a backup; to accept any loss: `{clean}`",
+                inspect=Ours(("inspect",)),
+                clean=Ours(("clean", run, "--accept-loss", AcceptedLoss(found.count, unknown=True).cli_argument)),
             ),
         )
 
@@ -171,14 +168,14 @@ def make_clean_plan(survey: Survey, run: str) -> CleanPlan:
                 run=run,
                 open_on=", ".join(open_on),
             ),
-            hint=_("finish the undo first: fleetrecover undo {run}", run=run),
+            hint=_("finish the undo first: {command}", command=Ours(("undo", run))),
         )
     if not any(run_dir.is_closed for __, run_dir in kept):
-        how = _("finish it with `fleetrecover recover`")
+        how = _("finish it with `{plain_recover}`")
         repairs = run_kind_of(run_dir for __, run_dir in kept) == Remedy.REPAIR and bool(survey.healthy_nodes)
         raise Refused(
             _("run {run} is neither finished nor undone; nothing was removed", run=run),
-            hint=how if repairs else _("{advice}, or roll it back with `fleetrecover undo`", advice=how),
+            hint=how if repairs else _("{advice}, or roll it back with `{undo}`", advice=how, undo=Ours(("undo",))),
         )
     _refuse_if_older_run_has_backups(survey, run)
     return plan_backup_removal(survey, run)
@@ -247,5 +244,5 @@ def _refuse_if_older_run_has_backups(survey: Survey, run: str) -> None:
                 older=min(older),
                 run=run,
             ),
-            hint=_("clean the older run first: fleetrecover clean {older}", older=min(older)),
+            hint=_("clean the older run first: {command}", command=Ours(("clean", min(older)))),
         )

@@ -8,20 +8,15 @@ from dataclasses import replace
 
 from fleetrecover.cluster.bumps import count_skipped_revisions
 from fleetrecover.cluster.interrupted import list_unread_hosts, seeded_nodes
-from fleetrecover.cluster.lineage import (
-    UndoChange,
-    compare_backups_with_cluster,
-    has_cluster_lost_backed_up_data,
-)
+from fleetrecover.cluster.lineage import UndoChange, compare_backups_with_cluster, has_cluster_lost_backed_up_data
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import find_open_run, run_by_id
 from fleetrecover.diagnosis.data_advice import lost_survivor_advice
 from fleetrecover.diagnosis.rules.instances import auto_remove_findings
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, NodeFacts, RunDir, Survey
-from fleetrecover.language import _, ngettext
+from fleetrecover.language import Ours, Rerun, _, ngettext
 from fleetrecover.next_steps import NextStep, as_advice
 from fleetrecover.planning.undo.backups import restore_backup_advice
 from fleetrecover.shell.restore import RestoreState
@@ -75,7 +70,7 @@ def refuse_if_later_run_exists(survey: Survey, run: str) -> None:
         ) from refused
     raise Refused(
         _("{message}; nothing was changed", message=after),
-        hint=_("undo the later run first: fleetrecover undo {last}", last=last),
+        hint=_("undo the later run first: {command}", command=Ours(("undo", last))),
     )
 
 
@@ -182,16 +177,16 @@ def refuse_undoing_repair(survey: Survey, run: str, kind: str) -> None:
     if not aside and not any(run_dir.original or run_dir.partial for run_dir in run_dirs):
         raise Refused(
             _("that run made no backups, so there is nothing to undo; nothing was changed"),
-            hint=_("`fleetrecover verify` checks the cluster") if closed else _("`fleetrecover recover` finishes it"),
+            hint=_("`{verify}` checks the cluster") if closed else _("`{plain_recover}` finishes it"),
         )
     raise Refused(
         _(
             "cannot undo a repair of a cluster that has quorum: the run changed its membership, and the backups "
             "belong to members that were removed; nothing was changed"
         ),
-        hint=_("`fleetrecover verify` checks the cluster; `fleetrecover clean` deletes the backups")
+        hint=_("`{verify}` checks the cluster; `{clean}` deletes the backups", clean=Ours(("clean",)))
         if closed
-        else _("`fleetrecover recover` finishes it"),
+        else _("`{plain_recover}` finishes it"),
     )
 
 

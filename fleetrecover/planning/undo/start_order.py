@@ -136,8 +136,8 @@ def _reason_against_any_start(survey: Survey, run: str, ranking: _Ranking) -> st
     if not lacking:
         return None
     return _(
-        "{hosts} would keep serving without the writes of {best}, and it would follow them. Its restart policy "
-        "is disabled. `fleetrecover diagnose` shows both sides",
+        "{hosts} would keep serving without the writes of {best}, and it would follow them. Its restart policy is "
+        "disabled. `{diagnose}` shows both sides",
         hosts=", ".join(lacking),
         best=ranking.best,
     )
@@ -150,14 +150,14 @@ def _reason_against_start(host: str, ranking: _Ranking) -> str | None:
     if host in ranking.behind and ranking.is_best_outvoted:
         return _(
             "its WAL ends before the commit index of {best}, and it could form a quorum without those entries. Its "
-            "restart policy is disabled. `fleetrecover diagnose` shows both sides",
+            "restart policy is disabled. `{diagnose}` shows both sides",
             best=best,
         )
     # It may have the only copy of its side's writes.
     if _would_be_overwritten(ranking.readable.get(host), ranking.readable[best]):
         return _(
             "its data has diverged from that of {best}, which would overwrite it. Its restart policy is disabled. "
-            "`fleetrecover diagnose` shows both sides",
+            "`{diagnose}` shows both sides",
             best=best,
         )
     # It would vote without the entries that it once acknowledged.
@@ -166,7 +166,7 @@ def _reason_against_start(host: str, ranking: _Ranking) -> str | None:
             "it has no writes, unlike {best}, and would vote for any other member. Its restart policy is disabled. ",
             best=best,
         )
-        return _("{reason}`fleetrecover recover` adds it back", reason=reason)
+        return _("{reason}`{plain_recover}` adds it back", reason=reason)
     return None
 
 
@@ -177,15 +177,15 @@ def _reasons_never_to_start(
     held = {
         node.name: _(
             "it had no data before the run, and would bootstrap an empty cluster. Its restart policy is disabled. "
-            "`fleetrecover recover` adds it back"
+            "`{plain_recover}` adds it back"
         )
         for node in nodes_to_undo
         if disks.get(node.name) is None
     }
     held |= {
         node.name: _(
-            "its {noun} has --force-new-cluster, so starting it would remove every other member. Its restart policy "
-            "is disabled. `fleetrecover recover` adds it back",
+            "its {noun} has --force-new-cluster, so starting it would remove every other member. Its restart policy is "
+            "disabled. `{plain_recover}` adds it back",
             noun=instance_noun_for(survey, node),
         )
         for node in nodes_to_undo

@@ -23,7 +23,7 @@ from pathlib import Path
 
 from fleetrecover import bounds, limits
 from fleetrecover.errors import InputError
-from fleetrecover.language import _, join_text
+from fleetrecover.language import Local, _, join_text
 from fleetrecover.remote.config import tokens
 from fleetrecover.util.files import read_bytes, unreadable_file_error
 from fleetrecover.util.text import is_ip_address
@@ -223,9 +223,7 @@ def _run_ssh_config_dump(argv: Sequence[str], host: str) -> tuple[int, str, str]
         raise InputError(
             _("{host}: `ssh -G` timed out after {ssh_config:g} s", host=host, ssh_config=limits.SSH_CONFIG),
             hint=_(
-                "try `ssh {location}-G {host}`. A `Match exec` command or a DNS lookup may be hanging",
-                location=where,
-                host=host,
+                "try `{ssh}`. A `Match exec` command or a DNS lookup may be hanging", ssh=Local(f"ssh {where}-G {host}")
             ),
         ) from None
     return process.returncode, out.decode("utf-8", "surrogateescape"), err.decode("utf-8", "replace")
@@ -240,7 +238,5 @@ def _rejected_config_error(host: str, config: str | None, reason: str, code: int
     kind = JumpLoop if any("jumphost loop" in line for line in lines) else InputError
     return kind(
         _("{host}: ssh rejects its configuration: {shown}", host=host, shown=shown),
-        hint=_(
-            "`ssh {location}-G {host}` reports the same error. Fix the line that it names", location=where, host=host
-        ),
+        hint=_("`{ssh}` reports the same error. Fix the line that it names", ssh=Local(f"ssh {where}-G {host}")),
     )

@@ -9,11 +9,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.flows.restore.hand_over import refuse_hosts_unknown_to_rke
 from fleetrecover.flows.restore.observe import RestoreOptions, RestorePlanner
+from fleetrecover.language import Rerun
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
 from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.transfer import Content, Obtained

@@ -12,7 +12,7 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
+from fleetrecover.diagnosis.suggestions import suggested_commands
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
@@ -20,6 +20,7 @@ from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member, compute_member_id
 from fleetrecover.facts import RESTORE, EtcdStatus, Problem, RunDir
 from fleetrecover.flows.restore.observe import RestoreOptions
+from fleetrecover.language import Rerun
 from fleetrecover.planning.recovery import election
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import RestorePlan, is_from_other_cluster

@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.facts import KeptData, Restored, RunDir, RunManifest
+from fleetrecover.language import Rerun
 from fleetrecover.planning.undo.safety import build_lower_revision_refusal
 from tests.fakes.surveys import node, survey
 

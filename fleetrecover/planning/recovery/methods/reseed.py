@@ -30,7 +30,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import CAMPAIGNS, Seed
 from fleetrecover.facts import Definition, NodeFacts, Proof, Role
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import (
@@ -64,9 +64,7 @@ from fleetrecover.planning.recovery.methods.reseed_preflight import (
 )
 from fleetrecover.planning.recovery.methods.routes import find_direct_copy_route
 from fleetrecover.planning.recovery.methods.salvage import rebuild_damaged_data_stage
-from fleetrecover.planning.run_record import (
-    plan_backup,
-)
+from fleetrecover.planning.run_record import plan_backup
 from fleetrecover.shell.bump import BUMPED
 from fleetrecover.steps import (
     AwaitQuorum,
@@ -207,8 +205,8 @@ def _note_survivor_data_risks(ctx: PlanContext) -> None:
     if re.match(r"3\.5\.[012](?!\d)", version):
         ctx.notes.append(
             _(
-                "etcd {version} can lose database writes in a crash. `fleetrecover diagnose --trial` compares the "
-                "members' hashes, and --survivor selects another member. Upgrade etcd afterwards",
+                "etcd {version} can lose database writes in a crash. `{diagnose_trial}` compares the members' hashes, "
+                "and --survivor selects another member. Upgrade etcd afterwards",
                 version=version,
             )
         )
@@ -266,7 +264,10 @@ def has_seeded_data(ctx: PlanContext, node: NodeFacts, member: ClusterMember, pr
 def _prepare_images_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | None:
     """Bring the image to the hosts without a definition or an image, and check their files, while a reset is still possible."""
     bare = [node for node in map(ctx.survey.node, hosts) if own_container(ctx.survey, node) is None]
-    hint = _("copy them there, or recover the other members first: `fleetrecover recover --method reset`")
+    hint = _(
+        "copy them there, or recover the other members first: `{command}`",
+        command=Ours(("recover", "--method", "reset")),
+    )
     lanes = [
         ensure_image_and_files_steps(ctx, node, ctx.survivor_node, _derived_definition(ctx, node)[0], hint)
         for node in bare

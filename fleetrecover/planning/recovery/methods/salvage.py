@@ -6,7 +6,7 @@ from fleetrecover.cluster.options import AUTO
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.pair import BaseKind
 from fleetrecover.facts import RESEED
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import Method
 from fleetrecover.planning.recovery.methods.reseed_preflight import (
@@ -23,7 +23,7 @@ def choose_salvage_method(ctx: PlanContext, reseed: ReseedSpec | Sequence[Refusa
     survivor, run = ctx.survivor_node, ctx.open_run
     damaged = _("{node}'s {damage}", node=survivor.name, damage=survivor.damage or _("database is unverified"))
     has_moved_data = run is not None and run.has_moved_data
-    undo = _("`fleetrecover undo`, then `fleetrecover recover`")
+    undo = _("`{undo}`, then `{plain_recover}`", undo=Ours(("undo",)))
     if survivor.pair is None:
         raise Refused.with_nothing_changed(
             damaged,
@@ -37,7 +37,7 @@ def choose_salvage_method(ctx: PlanContext, reseed: ReseedSpec | Sequence[Refusa
     if ctx.options.method not in (AUTO, RESEED) or ctx.options.work_dir is not None:
         raise Refused.with_nothing_changed(
             _("{damaged}, and only a reseed can rebuild it", damaged=damaged),
-            hint=_("run `fleetrecover recover` without --method and --work-dir"),
+            hint=_("run `{plain_recover}` without --method and --work-dir"),
         )
     if not isinstance(reseed, ReseedSpec):
         raise Refused.with_nothing_changed(
@@ -46,9 +46,7 @@ def choose_salvage_method(ctx: PlanContext, reseed: ReseedSpec | Sequence[Refusa
                 damaged=damaged,
                 reasons=join_refusal_reasons(reseed),
             ),
-            hint=_(
-                "remove each of these obstacles and run the same command again, or see `fleetrecover snapshot list`"
-            ),
+            hint=_("remove each of these obstacles and run the same command again, or see `{snapshot_list}`"),
         )
     return Method(
         RESEED,

@@ -10,7 +10,7 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.cluster.symptoms import NOSPACE, raised_alarm_kinds
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET
-from fleetrecover.language import _
+from fleetrecover.language import Ours, _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import Method
 from fleetrecover.planning.recovery.methods.estimates import BULK, SMALL, TimeEstimates
@@ -98,8 +98,7 @@ def choose_reseed_or_reset(
                     run_method=run.method,
                 ),
                 hint=_(
-                    "`fleetrecover recover` resumes the run; or `fleetrecover undo {run}`, then start again",
-                    run=run.run,
+                    "`{plain_recover}` resumes the run; or `{undo}`, then start again", undo=Ours(("undo", run.run))
                 ),
             )
         return Method(run.method, _("run {run} uses it", run=run.run))
@@ -141,9 +140,7 @@ def _choose_distribution_method(
                 distribution=distribution,
                 reasons=join_refusal_reasons(reseed),
             ),
-            hint=_(
-                "remove each of these obstacles and run the same command again, or see `fleetrecover snapshot list`"
-            ),
+            hint=_("remove each of these obstacles and run the same command again, or see `{snapshot_list}`"),
         )
     return Method(
         RESEED,
