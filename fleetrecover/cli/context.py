@@ -17,7 +17,7 @@ lazy from rich.console import Console
 from fleetrecover.cli.questions import ask_until_valid_answer, describe_wrong_cluster_name
 from fleetrecover.errors import Degraded, FleetRecoverError, NotConfirmed, Refused, RemoteError, Undetermined
 from fleetrecover.language import _, pluralize
-from fleetrecover.next_steps import NO_ADVICE, Advice
+from fleetrecover.next_steps import NO_ADVICE, Advice, NextStep
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
 from fleetrecover.util.signals import remove_stale_scratch_dirs
@@ -29,6 +29,7 @@ lazy from fleetrecover.cli import patroni
 lazy from fleetrecover.cli.prompt import open_terminal_prompt
 lazy from fleetrecover.cluster.replica import DataLoss
 lazy from fleetrecover.diagnosis.result import Diagnosis
+lazy from fleetrecover.diagnosis.suggestions import repeat_with_options
 lazy from fleetrecover.etcd.leases import LeasedKeys
 lazy from fleetrecover.facts import Survey
 lazy from fleetrecover.flows.recovery.observe import RecoverEnvironment
@@ -345,9 +346,10 @@ def require_confirmation(cluster: str, yes: str | None) -> None:
             )
         return
     if not sys.stdin.isatty():
+        confirmed = repeat_with_options(settings.typed_words, "--yes", cluster)
         raise Refused(
             _("confirmation needed, but stdin is not a terminal; nothing was changed"),
-            hint=_("run the same command with --yes {cluster}", cluster=cluster),
+            hint=NextStep(_("run the same command with --yes {cluster}", cluster=cluster), unprinted=confirmed),
         )
     question = _('\nType "{cluster}" to continue: ', cluster=escape_control_chars(cluster))
     if not confirm_on_terminal(question, partial(describe_wrong_cluster_name, cluster)):

@@ -6,9 +6,10 @@ row, because the old primary can still win the lock.
 
 from collections.abc import Sequence
 
+from fleetrecover.diagnosis.suggestions import repeat_with_options
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.leases import LeasedKeys
-from fleetrecover.language import FabTask, Ours, Rerun, _
+from fleetrecover.language import FabTask, Ours, _
 from fleetrecover.report.losses import format_stored_name
 from fleetrecover.util.text import escape_control_chars
 
@@ -49,9 +50,8 @@ def build_unnamed_primaries_refusal(
     if is_fab and "step" in typed and typed[typed.index("step") + 1] == "fence":
         command = _build_fence_task(typed[typed.index("step") + 2 :], names, confirmation)
     else:
-        end = typed.index("--") if "--" in typed else len(typed)
         added = [word for name in names for word in (_OPTION, name)]
-        command = Rerun((*typed[:end], *added, *confirmation, *typed[end:]))
+        command = repeat_with_options(typed, *added, *confirmation)
     listed = ", ".join(names)
     return Refused.with_nothing_changed(
         _("Patroni would promote {names} again, which needs its own confirmation", names=listed),

@@ -90,6 +90,12 @@ def recover_command_with_survivor(survivor: str) -> Rerun:
     return Rerun(("recover", "--survivor", survivor))
 
 
+def repeat_with_options(typed: Sequence[str], *options: str) -> Rerun:
+    """Return the operator's command line with further options, which must stand before any `--`."""
+    end = typed.index("--") if "--" in typed else len(typed)
+    return Rerun((*typed[:end], *options, *typed[end:]))
+
+
 def then_recover(cure: str, recover: Rerun = RECOVER, *, is_routine: bool = False) -> NextStep:
     """Return a cure that `recover` follows."""
     return NextStep(cure, then=format_text("`{}`", recover), is_routine=is_routine)

@@ -16,7 +16,7 @@ _ON_A_CLUSTER = (_READ_ONLY - {"report", "runs"}) | {
     "undelete",
     "undo",
 }
-_VOUCHING = frozenset({"--dead", "--survivor", "--accept-damage", "--keep-revision"})
+_VOUCHING = frozenset({"--dead", "--survivor", "--accept-damage", "--keep-revision", "--yes"})
 """The options with which the operator vouches for something that the program cannot see."""
 _LACKS_AN_ARGUMENT = frozenset({("snapshot", "restore"), ("undo",), ("clean",), ("inspect",), ("plan", "-o")})
 _LITERAL = re.compile(r"""'[^']*'|"[^"$`\\]*\"""")

@@ -1,5 +1,7 @@
 """A run that would make Patroni promote an earlier primary needs that primary's name."""
 
+import json
+import shlex
 from dataclasses import replace
 
 import pytest
@@ -61,6 +63,16 @@ def test_a_command_that_cannot_ask_refuses_and_prints_one_that_begins(tmp_path, 
     command = commands_in(refused.text)[-1]
     assert refused.code == 20 and command.startswith(f"fleetrecover recover --method reset {options} ")
     assert recover(command.removeprefix("fleetrecover "), {}, tmp_path, has_terminal=False).code == BEGUN
+
+
+def test_the_refusal_without_yes_gives_a_script_the_whole_command(tmp_path):
+    typed = "recover --json --method reset --patroni-primary pg1,db7"
+    refused = recover(typed, {}, tmp_path, has_terminal=False)
+    document, __ = json.JSONDecoder().raw_decode(refused.text, refused.text.index("{"))
+    [step] = document["next_steps"]
+    assert step["argv"] == ["fleetrecover", *typed.split(), "--yes", CLUSTER]
+    assert step["needs_decision"]
+    assert recover(shlex.join(step["argv"][1:]), {}, tmp_path, has_terminal=False).code == BEGUN
 
 
 @pytest.mark.parametrize(
