@@ -37,58 +37,68 @@ An error says which node or file, what is wrong, why, and the next command to ty
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass, field
 from typing import Self
 
-from fleetrecover.language import _, format_text
-from fleetrecover.next_steps import Advised, as_advice
+from fleetrecover.language import Rerun, _, format_text
+from fleetrecover.next_steps import Advice, Advised, as_advice
+
+
+@dataclass(frozen=True)
+class Continuation:
+    """The command that `recover` may go on to after a refusal, because it overwrites no client's write."""
+
+    command: Rerun
+    silent: tuple[str, ...]  # the hosts that do not respond, and that the command declares dead
+    reasons: tuple[str, ...]  # what happened when each of them was tried
+
+
+@dataclass(kw_only=True)
+class ErrorEnding:
+    """How an error ends a command. Each layer that the error passes adds what it knows."""
+
+    problem: str  # the message, without the assurance that `with_nothing_changed` adds
+    advice: Advice
+    brief: str = ""  # shown in place of the message without -v, if that has details which would mislead
+    failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)  # what has stopped the run on each host
+    undoable: bool = False  # whether `undo` may be offered
+    guard: str = ""  # why the run did not continue without the hosts that have failed, as a sentence
+    needs_etcd_user: bool = False  # whether the command could go on as an etcd user with the root role
+    continuation: Continuation | None = None
+    diagnosed: object = None  # the `Diagnosed` from which the screen is made, if a recovery ends without a plan
+    report: object = None  # the `RecoveryReport` of a run that has fallen short
 
 
 class FleetRecoverError(Exception):
     """The base of all errors. `code` is the process's exit code."""
 
     code = 1
-    needs_etcd_user = False
-    """Whether the command could go on as an etcd user with the root role."""
-    next_command: object = None
-    """The `Rerun` that `hint` suggests, if `recover` may go on to it because it overwrites no client's write."""
-    silent: tuple[str, ...] = ()
-    """The hosts that do not respond, and that `next_command` declares dead."""
-    reasons: tuple[str, ...] = ()
-    """What happened when each of them was tried."""
-    brief: str = ""
-    """What a screen shows in place of `message` without -v, if that has details which would mislead."""
-    diagnosed: object = None
-    """The `Diagnosed` from which the screen is made, if a recovery ends without a plan."""
 
     def __init__(self, message: str, *, hint: Advised = None) -> None:
         super().__init__(message)
         self.message = message
-        self.next_steps = as_advice(hint)
-        self.problem = message  # without the assurance that `with_nothing_changed` adds
-        self.failures: Mapping[str, FleetRecoverError] = {}  # what has stopped the run on each host
-        self.undoable = False  # whether the run's ending may offer `undo`
-        self.guard = ""  # why the run did not continue without the hosts that have failed, as a sentence
+        self.ending = ErrorEnding(problem=message, advice=as_advice(hint))
 
     @property
     def hint(self) -> str | None:
-        """The text of `next_steps`."""
-        return self.next_steps.text or None
+        """The text of the ending's advice."""
+        return self.ending.advice.text or None
 
     @hint.setter
     def hint(self, advised: Advised) -> None:
-        self.next_steps = as_advice(advised)
+        self.ending.advice = as_advice(advised)
 
     def record_failures(self, failures: Mapping[str, FleetRecoverError], *, undoable: bool = False) -> Self:
         """Record the failures that have stopped a run, and return the error. Their advice replaces `hint` in the ending."""
-        self.failures = dict(failures)
-        self.undoable = undoable
+        self.ending.failures = dict(failures)
+        self.ending.undoable = undoable
         return self
 
     @classmethod
     def with_nothing_changed(cls, problem: str, *, hint: Advised = None) -> Self:
         """Return the error with the assurance that nothing was changed. A run that is under way shows only `problem`."""
         error = cls(_("{message}; nothing was changed", message=problem), hint=hint)
-        error.problem = problem
+        error.ending.problem = problem
         return error
 
 
@@ -277,7 +287,7 @@ class OddAnswer(RemoteError, FormatError):
         if isinstance(error, OddAnswer):
             return error
         prefix = "" if not query or query in error.source else f"{query}: "
-        return cls(host, prefix + error.message, source=query or error.source, hint=error.next_steps)
+        return cls(host, prefix + error.message, source=query or error.source, hint=error.ending.advice)
 
 
 AGAIN = _("check the nodes with `{survey}`, then run the same command again to resume")

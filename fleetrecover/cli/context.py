@@ -205,7 +205,7 @@ def _retry_with_etcd_password() -> Iterator[None]:
         try:
             yield
         except (Degraded, Refused, RemoteError, Undetermined) as error:
-            if error.needs_etcd_user or (settings.etcd_login is not None and settings.etcd_login.was_denied):
+            if error.ending.needs_etcd_user or (settings.etcd_login is not None and settings.etcd_login.was_denied):
                 ask_etcd_password()
             raise
     except _StartOver:
@@ -293,12 +293,12 @@ def refuse_going_on_to_loss(loss: DataLoss) -> None:
     Only the operator may ask for such a plan. It has a survey of its own, which can show more than the refusal's did.
     """
     refusal, settings.goes_on_from = settings.goes_on_from, None
-    if refusal is None or loss.is_none:
+    if refusal is None or refusal.ending.continuation is None or loss.is_none:
         return
     problem = _("that plan would lose writes that are still on a disk")
     if loss.hosts:
         problem = _("that plan would lose writes that are still on {hosts}", hosts=", ".join(loss.hosts))
-    hint = _("only if you want to give them up, run `{command}`", command=refusal.next_command)
+    hint = _("only if you want to give them up, run `{command}`", command=refusal.ending.continuation.command)
     raise type(refusal).with_nothing_changed(problem, hint=hint)
 
 

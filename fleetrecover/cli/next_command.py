@@ -15,8 +15,8 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import suggested_commands
 from fleetrecover.endings.triage import Ending
 from fleetrecover.errors import (
+    Continuation,
     Degraded,
-    FleetRecoverError,
     Held,
     InputError,
     NotConfirmed,
@@ -54,14 +54,15 @@ def _recover_or_run_suggestion(env: RecoverEnvironment, options: RecoverOptions)
         return recover(env, options)
     except (Degraded, Refused, Undetermined) as error:
         refusal = error
-    command = refusal.next_command
-    if not isinstance(command, Rerun) or (settings.invoke is None and command.arguments[0] != "recover"):
+    continuation = refusal.ending.continuation
+    if continuation is None or (settings.invoke is None and continuation.command.arguments[0] != "recover"):
         raise refusal
+    command = continuation.command
     only_declares_dead = command.arguments == RECOVER.arguments
     if not only_declares_dead:
-        print_message(_("{sentence}.", sentence=refusal.problem))
-    if refusal.silent:
-        if not _ask_whether_dead(env.fleet, refusal):
+        print_message(_("{sentence}.", sentence=refusal.ending.problem))
+    if continuation.silent:
+        if not _ask_whether_dead(env.fleet, continuation, is_available=isinstance(refusal, Degraded)):
             raise refusal
         env = replace(env, confirm=partial(_confirm_without_repeat_warning, env.confirm))
     if not only_declares_dead:
@@ -75,7 +76,7 @@ def _recover_or_run_suggestion(env: RecoverEnvironment, options: RecoverOptions)
         dead, survivor = options.dead | set(command.dead), command.survivor or options.survivor
         return _recover_or_run_suggestion(env, replace(options, dead=dead, survivor=survivor))
     except NotConfirmed as cancelled:
-        cancelled.next_steps = refusal.next_steps
+        cancelled.ending.advice = refusal.ending.advice
         # Exit code 12 would say that voters are unaccounted for, after the operator has declared them dead.
         if not (only_declares_dead and isinstance(refusal, Undetermined)):
             cancelled.code = refusal.code
@@ -94,7 +95,7 @@ def _run_undelete_after_repair(repair: RecoveryReport, undelete: Rerun) -> int:
         print_message(_("No key was brought back."))
     except (Held, InputError, Refused, RemoteError, Undetermined) as refusal:
         # Its exit code would say that nothing was changed, although the repair has run.
-        print_message(_("No key was brought back: {problem}", problem=refusal.problem))
+        print_message(_("No key was brought back: {problem}", problem=refusal.ending.problem))
     finally:
         print_ending(settings.out, Ending(cause="", advice=left))
     return code or repair.exit_code
@@ -112,11 +113,11 @@ def _announce_command(command: Rerun) -> None:
     print_message(_("Continuing with: `{command}`", command=command))
 
 
-def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
+def _ask_whether_dead(fleet: Fleet, continuation: Continuation, *, is_available: bool) -> bool:
     """Ask whether the silent hosts are dead. Only all their names are a yes."""
-    for reason in refusal.reasons:
+    for reason in continuation.reasons:
         print_message(reason)
-    if isinstance(refusal, Degraded):
+    if is_available:
         print_message(
             _("The cluster is available. A host that you declare dead is removed from it. Press Enter to keep it.")
         )
@@ -126,15 +127,15 @@ def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
         ngettext(
             "Make sure that {hosts} is off, and leave it off.",
             "Make sure that {hosts} are off, and leave them off.",
-            len(refusal.silent),
-            hosts=", ".join(refusal.silent),
+            len(continuation.silent),
+            hosts=", ".join(continuation.silent),
         )
     )
     listed = {host.name: host for host in fleet.hosts}
     # A voter without a host goes by its address.
-    hosts = [listed.get(name) or Host(name, name) for name in refusal.silent]
+    hosts = [listed.get(name) or Host(name, name) for name in continuation.silent]
     question = _("Type their names to declare them dead: ")
-    if not listed.keys() >= set(refusal.silent):
+    if not listed.keys() >= set(continuation.silent):
         question = _("Type their addresses to declare them dead: ")
     return confirm_on_terminal(question, partial(describe_wrong_host_list, hosts))
 

@@ -200,7 +200,7 @@ PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}")
 
 
 def mark_diagnosis_blocked(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
-    cause = PLAN_REFUSED.build_finding(None, problem=error.problem, advice=error.next_steps)
+    cause = PLAN_REFUSED.build_finding(None, problem=error.ending.problem, advice=error.ending.advice)
     findings = sort_by_severity([*diagnosis.findings, cause])
     return replace(diagnosis, remedy=Remedy.BLOCKED, findings=findings, cause=cause)
 

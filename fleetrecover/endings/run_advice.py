@@ -73,13 +73,13 @@ class FinalState:
 
 def describe_stopped_run(error: FleetRecoverError, final_state: FinalState, run: str) -> tuple[str, Advice]:
     message = join_paragraphs(
-        [_("{sentence}.", sentence=error.message), error.guard, _describe_availability(final_state.survey)]
+        [_("{sentence}.", sentence=error.message), error.ending.guard, _describe_availability(final_state.survey)]
     )
     advice = _advice_after_failure(error, final_state, run)
     is_recorded = any(node.run_dir(run) is not None for node in final_state.survey.nodes)
-    if error.undoable and is_recorded and can_undo(final_state.survey, run):
+    if error.ending.undoable and is_recorded and can_undo(final_state.survey, run):
         advice += Advice(later=(roll_back_step(run),))
-    return message, advice + Advice(later=error.next_steps.later)
+    return message, advice + Advice(later=error.ending.advice.later)
 
 
 def roll_back_step(run: str) -> NextStep:
@@ -123,7 +123,9 @@ def _describe_availability(survey: Survey) -> str:
 def _advice_after_failure(error: FleetRecoverError, final_state: FinalState, run: str) -> Advice:
     """Return the advice after a failed run, with at least one step for the operator."""
     # A step can fail because of another host than its own, such as the source of a copy.
-    failures = [(each.host if isinstance(each, RemoteError) else name, each) for name, each in error.failures.items()]
+    failures = [
+        (each.host if isinstance(each, RemoteError) else name, each) for name, each in error.ending.failures.items()
+    ]
     away = {node.name: node for node in final_state.survey.nodes if not node.is_accessible}
     parts: list[Advice | str] = []
     for host, failure in failures:
@@ -140,13 +142,15 @@ def _advice_after_failure(error: FleetRecoverError, final_state: FinalState, run
     lost = [node for name, node in away.items() if name in dict(failures)]
     if (refusal := final_state.refusal) is not None:
         if isinstance(error.__cause__, Refused | Undetermined):  # the message has named the problem
-            parts.append(refusal.next_steps or _SEE_DIAGNOSIS)
+            parts.append(refusal.ending.advice or _SEE_DIAGNOSIS)
         else:
             advice = refusal.hint or _SEE_DIAGNOSIS
-            parts.append(_("the run is blocked, because {problem}; {advice}", problem=refusal.problem, advice=advice))
+            parts.append(
+                _("the run is blocked, because {problem}; {advice}", problem=refusal.ending.problem, advice=advice)
+            )
     elif lost:
         parts.append(reconnect_advice(final_state.survey, lost) + final_state.if_gone)
-    return as_advice(*dict.fromkeys(parts)) or replace(error.next_steps, later=()) or as_advice(_SEE_DIAGNOSIS)
+    return as_advice(*dict.fromkeys(parts)) or replace(error.ending.advice, later=()) or as_advice(_SEE_DIAGNOSIS)
 
 
 _NO_ACCESS = (Unreachable, HostKeyProblem, LoginFailed, SudoFailed)
@@ -163,13 +167,13 @@ def _hints_for_failure(host: str, failure: FleetRecoverError, final_state: Final
         return hints  # the survey has measured what the script could only report
     # The advice for a lost connection is outdated, because the host has answered the last survey.
     if failure.hint and not isinstance(failure, _NO_ACCESS):
-        hints.append(failure.next_steps)
+        hints.append(failure.ending.advice)
     return hints
 
 
 def _is_refused_for_host(final_state: FinalState, host: str) -> bool:
     """Return whether the refusal of the same command has the cure of a finding about this host."""
-    refused = final_state.refusal.next_steps.steps if final_state.refusal is not None else ()
+    refused = final_state.refusal.ending.advice.steps if final_state.refusal is not None else ()
     cures = (step for each in final_state.findings if each.node == host for step in each.next_steps.steps)
     return any(step.then and step in refused for step in cures)
 
@@ -313,7 +317,7 @@ def missing_hosts_advice(
     broken = [
         name for name in failed if not isinstance(failed[name], Unreachable) or ssh_responds(last_survey.node(name))
     ]
-    cures = [replace(step, hosts=(name,)) for name in broken for step in failed[name].next_steps.steps if step.then]
+    cures = [replace(step, hosts=(name,)) for name in broken for step in failed[name].ending.advice.steps if step.then]
     if without_cure := [name for name in broken if not any(name in step.hosts for step in cures)]:
         cures.append(then_recover(_("remove the cause on {hosts}", hosts=", ".join(without_cure))))
     # A host that the run has lost may still have its old data.

@@ -241,7 +241,7 @@ class HistoryReader:
         except Refused as error:
             if at is None or not at.revision or not self._is_uncompacted(at.revision):
                 raise
-            self.events.note(error.problem)
+            self.events.note(error.ending.problem)
         return self._open_live_history()
 
     def open_snapshot_only(self, file: Obtained) -> OpenHistory:

@@ -164,7 +164,7 @@ def regroup_errors_by_causing_host(failures: Failures) -> dict[str, FleetRecover
     """Return the failures by the host that they belong to. A wait for a leader fails because of the members that it names."""
     found: dict[str, FleetRecoverError] = {}
     for name, error in failures.items():
-        found.update(error.failures or {name: error})
+        found.update(error.ending.failures or {name: error})
     return found
 
 

@@ -129,7 +129,7 @@ def read_backups_for_undelete_advice(before: Survey, transport: Transport, run: 
         return [
             _(
                 "The backups could not be read: {problem}. `{clean}` looks for lost writes in them.",
-                problem=error.problem,
+                problem=error.ending.problem,
                 clean=Ours(("clean", short_run_id(run), "--dry-run")),
             )
         ]
@@ -206,7 +206,7 @@ def _try_read_lost_writes(survey: Survey, transport: Transport, source: _Source)
             member = RunningMember(survey, transport, survey.healthy_nodes[0])
             return replace(lost, blocked=find_blocked_keys(lost, history, member))
     except FleetRecoverError as error:
-        return replace(source.empty_lost_writes, problem=error.problem)
+        return replace(source.empty_lost_writes, problem=error.ending.problem)
 
 
 def _read_history_and_lost_writes(reader: HistoryReader, source: _Source) -> tuple[KeyHistory, LostWrites]:

@@ -72,7 +72,7 @@ def await_unhealthy_members(
     try:
         driver.run_stage(waiting)
     except StoppedPartWay as error:
-        if try_leave_out is None or not try_leave_out(driver, waiting, error.failures):
+        if try_leave_out is None or not try_leave_out(driver, waiting, error.ending.failures):
             raise
         return True
     return False

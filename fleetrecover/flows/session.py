@@ -211,18 +211,18 @@ def _add_cluster_state_to_error[P, R](error: FleetRecoverError, flow: Flow[P, R]
     # A node can have closed the run although its answer was lost.
     may_repeat = flow.repeats_closed_run and is_ending()
     if may_repeat:
-        error.next_steps = as_advice(_MAY_BE_CLOSED)
+        error.ending.advice = as_advice(_MAY_BE_CLOSED)
     try:
         last = flow.survey_after_stop(env)
         last = replace(last, survey=probe_which_members_commit(last.survey, env.transport))
     except FleetRecoverError as problem:  # it must not hide the run's own error, or change the exit code
-        env.events.note(_("the state of the cluster is unknown: {problem}", problem=problem.problem))
+        env.events.note(_("the state of the cluster is unknown: {problem}", problem=problem.ending.problem))
         return
     error.message, advice = describe_stopped_run(error, last, run)
     error.args = (error.message,)
     is_seen_open = run_by_id(last.survey, run).active_run is not None and not list_unread_hosts(last.survey)
     if is_seen_open or not may_repeat:
-        error.next_steps = advice
+        error.ending.advice = advice
 
 
 def _is_survey_still_fresh[P, R](flow: Flow[P, R], surveyed_at: float) -> bool:

@@ -58,14 +58,14 @@ def try_latest_snapshot(env: Environment) -> SnapshotTrial:
             node = _choose_host(driver, file, busy)
             step = _plan_trial_boot(driver, node, file, run)
         except FleetRecoverError as error:
-            return SnapshotTrial(error=error.problem, advice=error.hint or "")
+            return SnapshotTrial(error=error.ending.problem, advice=error.hint or "")
         trial = SnapshotTrial(snapshot=file.name, node=node.name)
         begun = env.clock()
         try:
             with _open_trial(driver, step):
                 keys = _boot_and_count_keys(driver, step, file)
         except FleetRecoverError as error:  # its hint is about resuming a run
-            return replace(trial, error=error.problem)
+            return replace(trial, error=error.ending.problem)
         return replace(trial, revision=step.revision, keys=keys, seconds=round(env.clock() - begun, 1))
 
 

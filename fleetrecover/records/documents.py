@@ -336,9 +336,9 @@ def step_result_document(outcome: StepResult) -> dict[str, Any]:
 
 def error_document(error: FleetRecoverError) -> dict[str, Any]:
     """Return the document that `--json` prints when a command fails."""
-    report = getattr(error, "report", None)
+    report = error.ending.report
     base = report_document(report) if isinstance(report, RecoveryReport) else {"schema": SCHEMA, "outcome": "error"}
-    diagnosis = error.diagnosed.diagnosis if isinstance(error.diagnosed, Diagnosed) else None
+    diagnosis = error.ending.diagnosed.diagnosis if isinstance(error.ending.diagnosed, Diagnosed) else None
     cause = diagnosis and (diagnosis.cause or diagnosis.forbidding_finding)
     return base | {
         "error": error.message,

@@ -12,10 +12,12 @@ from fleetrecover.next_steps import as_advice
 
 def end_with_error(error: FleetRecoverError, *, verbose: bool = False, with_findings: bool = True) -> Ending:
     """Return the ending of an error. A recovery that has ended without a plan ends as `diagnose` does, without the table."""
-    if with_findings and isinstance(error.diagnosed, Diagnosed):
-        ending = _end_without_plan(error, error.diagnosed, verbose=verbose)
+    if with_findings and isinstance(error.ending.diagnosed, Diagnosed):
+        ending = _end_without_plan(error, error.ending.diagnosed, verbose=verbose)
     else:
-        ending = Ending(cause=error.message if verbose else error.brief or error.message, advice=error.next_steps)
+        ending = Ending(
+            cause=error.message if verbose else error.ending.brief or error.message, advice=error.ending.advice
+        )
     return replace(ending, cause=format_text("fleetrecover: {}", ending.cause))
 
 

@@ -106,7 +106,7 @@ def test_a_failure_on_a_node_that_the_rest_needs_stops_the_run(bench: Bench, bes
         bench.stage([keep(2)], *[[keep(1)]] * beside, essential=["etcd2"])
     assert stopped.value.message.startswith("Keep the data: etcd2: keep-data: the destination already contains data")
     assert "nothing was lost" in (stopped.value.hint or "")
-    assert (stopped.value.failures["etcd2"].hint or "").startswith("stop whatever starts etcd on etcd2")
+    assert (stopped.value.ending.failures["etcd2"].hint or "").startswith("stop whatever starts etcd on etcd2")
 
 
 def test_losing_the_lock_on_any_node_stops_the_run(bench: Bench) -> None:

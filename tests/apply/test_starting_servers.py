@@ -97,8 +97,8 @@ def test_only_the_servers_that_never_listen_fail_in_the_end(servers):
     with pytest.raises(WaitTimeout) as raised:
         start.await_quorum(made.driver, AWAIT_QUORUM)
     assert made.now == pytest.approx(limits.SERVER + limits.HEALTHY, abs=2)
-    assert list(raised.value.failures) == ["etcd1", "etcd3"]
-    assert "its etcd has never listened" in raised.value.failures["etcd3"].message
+    assert list(raised.value.ending.failures) == ["etcd1", "etcd3"]
+    assert "its etcd has never listened" in raised.value.ending.failures["etcd3"].message
 
 
 @pytest.mark.parametrize(

@@ -427,7 +427,7 @@ def type_in(world: World, command: Command) -> Answer:
     except FleetRecoverError as error:
         answer.code, answer.message = error.code, error.message
         answer.refusal, answer.next_steps = error, end_with_error(error).advice
-        answer.report = getattr(error, "report", None)
+        answer.report = error.ending.report
         if error.hint:
             answer.hints.insert(0, (error.hint, None, "error"))
     except KeyboardInterrupt, Terminated:

@@ -210,7 +210,7 @@ def _rewrite_hints_for_fab(task: str, survivor: str | None) -> Iterator[None]:
         yield
     except Undetermined as error:
         if settings.fab_options is not None:
-            error.next_steps = rewrite_advice_for_fab(error.next_steps, task, survivor)
+            error.ending.advice = rewrite_advice_for_fab(error.ending.advice, task, survivor)
         raise
 
 

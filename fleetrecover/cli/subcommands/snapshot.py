@@ -139,7 +139,7 @@ def save(
         if error is not None:
             raise error
         return
-    print_json(save_result_document(fleet.cluster, saved), NO_ADVICE if error is None else error.next_steps)
+    print_json(save_result_document(fleet.cluster, saved), NO_ADVICE if error is None else error.ending.advice)
     if error is not None:  # raising it would add a second document to stdout
         print_message(format_text("{} → {}", error.message, error.hint))
         raise typer.Exit(error.code)

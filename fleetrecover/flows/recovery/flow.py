@@ -162,7 +162,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
         try:
             refuse_if_plan_changed(agreed.survey, agreed_plan, fresh.survey, fresh_plan)
         except Refused as refusal:
-            refusal.brief = _describe_changed_verdict(agreed_diagnosis.verdict, fresh_diagnosis.verdict)
+            refusal.ending.brief = _describe_changed_verdict(agreed_diagnosis.verdict, fresh_diagnosis.verdict)
             raise
         shown = assess_recovery_loss(agreed.survey, agreed_diagnosis, agreed.losses)
         # "None" then rests on a comparison of keys, which a write on either side makes void.
@@ -304,7 +304,7 @@ def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: 
             join_text("; ", [conclusion.diagnosis.why, *away, _("nothing was done")]),
             hint=decide_next_steps(survey, conclusion.diagnosis),
         )
-        error.diagnosed = Diagnosed(survey, conclusion.diagnosis)
+        error.ending.diagnosed = Diagnosed(survey, conclusion.diagnosis)
         raise error
     revision = max((node.status.revision for node in survey.nodes if node.status), default=0)
     return RecoveryReport(
@@ -356,7 +356,8 @@ def raise_unless_recovered(report: RecoveryReport) -> RecoveryReport:
         )
     else:
         return report
-    error.report, error.guard = report, report.guard  # type: ignore[union-attr]
+    error.ending.report = report
+    error.ending.guard = report.guard
     lost = {name: Unreachable(name, report.left_out[name]) for name in report.unreachable}
     raise error.record_failures({**lost, **report.failures} if report.outcome == "partial" else {})
 

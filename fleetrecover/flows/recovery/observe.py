@@ -49,7 +49,7 @@ from fleetrecover.endings.conclusion import (
     update_diagnosis_from_plan,
 )
 from fleetrecover.endings.run_advice import FinalState, declare_dead_advice
-from fleetrecover.errors import Degraded, InputError, Refused, Undetermined
+from fleetrecover.errors import Continuation, Degraded, InputError, Refused, Undetermined
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey, WorkDir
 from fleetrecover.flows.lost_writes import collect_lost_keys_for_diagnosis
@@ -131,7 +131,7 @@ def survey_and_plan(
         try:
             return _collect_inputs_and_plan(env, options, survey, diagnosis, run)
         except Refused as refusal:
-            refusal.diagnosed = Diagnosed(survey, mark_diagnosis_blocked(diagnosis, refusal))
+            refusal.ending.diagnosed = Diagnosed(survey, mark_diagnosis_blocked(diagnosis, refusal))
             raise
 
 
@@ -142,10 +142,10 @@ def _offer_start_without_raise(survey: Survey, options: RecoverOptions) -> Itera
         yield
     except (Refused, Undetermined) as refusal:
         offer = keep_revision_step(options)
-        if options.keep_revision or offer in refusal.next_steps.steps or find_run_awaiting_raise(survey) is None:
+        if options.keep_revision or offer in refusal.ending.advice.steps or find_run_awaiting_raise(survey) is None:
             raise
         if diagnose(survey, replace(options, keep_revision=True)).remedy is Remedy.START:
-            refusal.next_steps += as_advice(offer)
+            refusal.ending.advice += as_advice(offer)
         raise
 
 
@@ -176,9 +176,11 @@ def attach_next_command_to_refusal(survey: Survey, options: RecoverOptions, diag
     try:
         yield
     except (Degraded, Refused, Undetermined) as refusal:
-        refusal.next_steps = with_restore_options(refusal.next_steps, options)
-        if isinstance(refusal.diagnosed, Diagnosed):
-            refusal.diagnosed = Diagnosed(survey, repeat_options_in_restores(refusal.diagnosed.diagnosis, options))
+        refusal.ending.advice = with_restore_options(refusal.ending.advice, options)
+        if isinstance(refusal.ending.diagnosed, Diagnosed):
+            refusal.ending.diagnosed = Diagnosed(
+                survey, repeat_options_in_restores(refusal.ending.diagnosed.diagnosis, options)
+            )
         silent = [node for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead]
         outside = _find_voters_that_block_additions(survey, diagnosis)
         command = _suggest_recover_with_dead(survey, options, diagnosis, [node.name for node in silent], list(outside))
@@ -190,9 +192,11 @@ def attach_next_command_to_refusal(survey: Survey, options: RecoverOptions, diag
                 _("etcd accepts no new member while the voter at {address} is disconnected", address=each)
                 for each in addresses
             )
-            refusal.next_command = command
-            refusal.silent = (*(node.name for node in declared), *addresses)
-            refusal.reasons = (*(node.problem.message for node in declared if node.problem), *blocks)
+            refusal.ending.continuation = Continuation(
+                command,
+                silent=(*(node.name for node in declared), *addresses),
+                reasons=(*(node.problem.message for node in declared if node.problem), *blocks),
+            )
         raise
 
 
@@ -393,7 +397,7 @@ def refuse_blocked_diagnosis(diagnosis: Diagnosis, *, survey: Survey | None = No
     """Raise Refused or Undetermined if the diagnosis allows no safe action. With `survey`, it carries the findings."""
     if (refusal := build_refusal_error(diagnosis, survey)) is not None:
         if survey is not None:
-            refusal.diagnosed = Diagnosed(survey, diagnosis)
+            refusal.ending.diagnosed = Diagnosed(survey, diagnosis)
         raise refusal
 
 

@@ -93,7 +93,7 @@ class Replanner:
             else:
                 survey, diagnosis, plan = self.survey_and_replan(options, generate_run_id(latest_survey), failed)
         except (Undetermined, Refused) as refusal:
-            self.left_out.record_why_run_stops(failed, refusal.problem)
+            self.left_out.record_why_run_stops(failed, refusal.ending.problem)
             return None
         # Without a plan, the failed host was the only one with work left, and is no member.
         plan = plan or replace(applied, remedy=Remedy.FINISH, stages=(), closing=None)

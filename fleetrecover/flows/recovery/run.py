@@ -148,10 +148,10 @@ class RecoveryRun:
                 break
             except StoppedPartWay as error:
                 # A survey during the run is undetermined if it has lost a voter.
-                has_cause = error.failures or isinstance(error.__cause__, Undetermined)
-                following = self._plan_after_failures({**self.failures, **error.failures}) if has_cause else None
+                has_cause = error.ending.failures or isinstance(error.__cause__, Undetermined)
+                following = self._plan_after_failures({**self.failures, **error.ending.failures}) if has_cause else None
                 if following is None:
-                    error.guard = self._left_out.guard
+                    error.ending.guard = self._left_out.guard
                     raise
                 attempt = following
         if causes and report.outcome == "recovered":
@@ -316,7 +316,7 @@ class RecoveryRun:
         try:
             _fence_hosts_in_order(self.build_driver_for_plan(survey, plan), fence, plan.given_up, serving_survivor)
         except StoppedPartWay as error:
-            if not failed_on_recreated_containers(error.failures):
+            if not failed_on_recreated_containers(error.ending.failures):
                 raise
             survey, __, fresh = self.plan_again(plan)
             rest = fresh.find_stage(StageName.FENCE) if fresh is not None and fresh.survivor == plan.survivor else None
@@ -351,7 +351,7 @@ class RecoveryRun:
                 _(
                     "run {run} has started but cannot continue: {details}; nothing was lost",
                     run=plan.run,
-                    details=error.problem,
+                    details=error.ending.problem,
                 ),
                 hint=error.hint,
             ).record_failures({}, undoable=plan.undoable) from error

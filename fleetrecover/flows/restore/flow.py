@@ -11,11 +11,7 @@ from typing import Any
 
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.endings.run_advice import failed_checks_detail_and_advice
-from fleetrecover.errors import (
-    CheckFailed,
-    Refused,
-    StoppedPartWay,
-)
+from fleetrecover.errors import CheckFailed, Refused, StoppedPartWay
 from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.leased_keys import read_snapshot_leased_keys, refuse_failover_since_prompt
@@ -125,6 +121,6 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         if result.failures:
             rest = join_host_messages({name: error.message for name, error in result.failures.items()})
             error = StoppedPartWay(_("the snapshot was restored; still to do: {rest}", rest=rest))
-            error.guard = result.guard
+            error.ending.guard = result.guard
             raise error.record_failures(result.failures)
         return result

@@ -311,7 +311,7 @@ class RestorePlanner:
                 "the snapshot has etcd's authentication enabled, and {problem}; nothing was changed", problem=problem
             )
             refusal = Refused(message, hint=AUTH_ENABLED.advice)
-            refusal.needs_etcd_user = True
+            refusal.ending.needs_etcd_user = True
             raise refusal
 
     def read_restore_states(self, survey: Survey, run: str) -> dict[str, RestoreState]:
@@ -504,7 +504,7 @@ class RestorePlanner:
                 )
         if lacking and not tools:
             raise next(iter(lacking.values()))
-        without_tool = {name: refusal.problem for name, refusal in lacking.items()}
+        without_tool = {name: refusal.ending.problem for name, refusal in lacking.items()}
         return replace(inputs, tools=tools, givers=givers, without_tool=without_tool)
 
     def _probe_tools_of_instances(self, survey: Survey) -> None:

@@ -193,7 +193,7 @@ class RestoreRun:
         try:
             return self._apply_verify_and_report(survey, plan)
         except StoppedPartWay as error:
-            error.guard = error.guard or self._left_out.guard
+            error.ending.guard = error.ending.guard or self._left_out.guard
             raise
 
     def _apply_verify_and_report(self, survey: Survey, plan: RestorePlan) -> RestoreReport:
@@ -337,11 +337,11 @@ class RestoreRun:
         try:
             failed = driver.run_stage(stage)
         except StoppedPartWay as error:
-            if planned.name == s.StageName.PROVE and plan.prover in error.failures:
+            if planned.name == s.StageName.PROVE and plan.prover in error.ending.failures:
                 # A bad snapshot fails on the other hosts too, but only the trial's error has the advice for that.
-                cause = build_stage_failure_error(stage, error.failures[plan.prover])
-                raise cause.record_failures(error.failures, undoable=True) from error
-            if not self._try_leave_out_failed_hosts(driver.survey, plan, stage, error.failures):
+                cause = build_stage_failure_error(stage, error.ending.failures[plan.prover])
+                raise cause.record_failures(error.ending.failures, undoable=True) from error
+            if not self._try_leave_out_failed_hosts(driver.survey, plan, stage, error.ending.failures):
                 raise
             # The other lanes have ended, but the hosts of one lane come in turn.
             if planned.name in (s.StageName.QUORUM, s.StageName.RELEASE):
@@ -411,7 +411,7 @@ class RestoreRun:
         try:
             driver.run_stage(waiting)
         except StoppedPartWay as error:
-            if not self._try_leave_out_failed_hosts(driver.survey, plan, waiting, error.failures):
+            if not self._try_leave_out_failed_hosts(driver.survey, plan, waiting, error.ending.failures):
                 raise
             self._regain_quorum(driver, plan)
 
@@ -445,7 +445,7 @@ class RestoreRun:
         try:
             survey, diagnosis, recovery = survey_and_plan(env, options, run=generate_run_id(latest_survey))
         except (Refused, Undetermined) as refusal:
-            self._left_out.record_why_run_stops(failed, refusal.problem)
+            self._left_out.record_why_run_stops(failed, refusal.ending.problem)
             raise error from refusal
         if recovery is None or recovery.survivor not in sound:
             self._left_out.record_why_run_stops(failed, Guard.WRITES.value)

@@ -156,7 +156,7 @@ def _find_snapshot_with_objects(reader: HistoryReader, names: Sequence[str], opt
         try:
             snapshot = open_snapshot_history(reader, name)
         except (InputError, Refused, RemoteError) as error:
-            reader.events.note(error.problem)
+            reader.events.note(error.ending.problem)
             unreadable.append(name)
             continue
         revision = revision_in_snapshot(snapshot, options.at)

@@ -311,7 +311,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
                 raise self.stop_after_start(survey, plan, handle, error) from error
             if raising is not None:
                 outcomes += self.undo_later_run(survey, raising.id, handle)
-            return error.problem
+            return error.ending.problem
         return ""
 
     def stop_after_start(
@@ -320,10 +320,10 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         """Return the error for a recovery that failed after clients could write. If they can, Kubernetes is started first."""
         dependents = [stage for stage in plan.stages if stage.name == StageName.DEPENDENTS and survey.healthy_nodes]
         build_undo_driver(self.env, survey, handle).run_stages_despite_failures(dependents)
-        stopped = _build_unfinished_raise_error(survey, error.problem)
+        stopped = _build_unfinished_raise_error(survey, error.ending.problem)
         # The recovery's own advice would be `recover`, which refuses while this undo is open.
         stopped.hint = _("remove the cause, then finish the undo: `{undo}`", undo=Ours(("undo", plan.run)))
-        return stopped.record_failures({**stopped.failures, **error.failures})
+        return stopped.record_failures({**stopped.ending.failures, **error.ending.failures})
 
     def undo_later_run(
         self, survey: Survey, run: str, handle: RunHandle, *, before_raise: bool = False
@@ -351,7 +351,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             _refuse_unknown_write_loss(replace(plan, agreed=True), self.accepted)
         except (Refused, Undetermined) as error:
             raise StoppedPartWay(
-                _("run {run} is not undone: {problem}", run=run, problem=error.problem), hint=error.hint
+                _("run {run} is not undone: {problem}", run=run, problem=error.ending.problem), hint=error.hint
             ) from error
         return survey, plan
 
@@ -398,7 +398,7 @@ def _add_advice_on_error(advice: Advice) -> Iterator[None]:
     try:
         yield
     except (StoppedPartWay, CheckFailed) as error:
-        error.next_steps += advice.postponed()
+        error.ending.advice += advice.postponed()
         raise
 
 

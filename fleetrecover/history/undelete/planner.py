@@ -301,7 +301,7 @@ class _Request:
         try:
             planner, lacking, missing = request.decide_keys(cluster)
         except Refused as error:
-            return Rehearsal(error.problem)
+            return Rehearsal(error.ending.problem)
         if missing:
             return Rehearsal(join_text("; ", _describe_missing_dependencies(missing)))
         if key not in planner.coming:

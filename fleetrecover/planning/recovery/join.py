@@ -4,11 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
-from fleetrecover.cluster.instances import (
-    container_with_proper_name,
-    derive_member_definition,
-    own_container,
-)
+from fleetrecover.cluster.instances import container_with_proper_name, derive_member_definition, own_container
 from fleetrecover.cluster.members import ClusterMember, member_id_of
 from fleetrecover.cluster.obstacles import exclude_supplied_paths
 from fleetrecover.cluster.placement import find_port_blocking_join
@@ -87,7 +83,7 @@ def why_cannot_join(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> st
     try:
         member_name_and_peer_urls(ctx, node, joiner_definition(ctx, node, contact)[0])
     except Unsupported as error:
-        return format_text("{}: {}", error.problem, error.hint) if error.hint else error.problem
+        return format_text("{}: {}", error.ending.problem, error.hint) if error.hint else error.ending.problem
     return (
         why_data_is_unmovable(ctx, node)
         or why_wal_cannot_be_created(ctx, node, contact)

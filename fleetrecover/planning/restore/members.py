@@ -69,7 +69,7 @@ def _leave_out_unready_hosts(ctx: PlanContext, job: RestoreJob, nodes: Sequence[
     if refusals and len(refusals) == len(nodes):
         raise next(iter(refusals.values()))
     for name, refusal in refusals.items():
-        ctx.leave_out(ctx.survey.node(name), LeftOutReason.CANNOT_JOIN, refusal.problem)
+        ctx.leave_out(ctx.survey.node(name), LeftOutReason.CANNOT_JOIN, refusal.ending.problem)
     return [node for node in nodes if node.name not in refusals]
 
 

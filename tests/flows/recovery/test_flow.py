@@ -560,4 +560,5 @@ def test_a_refusal_names_the_silent_hosts_only_if_nothing_else_blocks(scenario, 
     seen = scenario(FakeFleet.broken(3, wiped, dead).survey())
     with pytest.raises(Undetermined) as refusal:
         flow.recover(seen.env(), RecoverOptions(frozenset(declared)))
-    assert refusal.value.silent == silent
+    continuation = refusal.value.ending.continuation
+    assert (continuation.silent if continuation else ()) == silent

@@ -46,7 +46,7 @@ def test_only_a_backup_with_a_majority_and_the_highest_revision_is_named(backups
 
 def advice_for(backups, hashes=()):
     seen = survey(*(host_with_backup(number, changes, hashes) for number, changes in enumerate(backups, 1)))
-    return build_lower_revision_refusal(seen, "r1", Rerun(("undo", "r1", "--keep-revision"))).next_steps
+    return build_lower_revision_refusal(seen, "r1", Rerun(("undo", "r1", "--keep-revision"))).ending.advice
 
 
 def named_backups(advice, *, as_alternatives=False):
