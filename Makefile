@@ -39,10 +39,10 @@ test-tools: $(READY)
 slow-tools: test-tools
 	@if $(PROBE) 2>/dev/null; then $(BIN)/python -m tests.machine; fi
 
-test: test-tools  ## check, the longer unit tests and each command on real hosts; REQUIRE_LAB=1 fails without a lab
+test: test-tools  ## check, the two promises, and a real recovery and restore; ALL=1: every test but the slow ones
 	@# collecting once saves every worker from compiling the tests; errors show below
 	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory -j2 lint types; code=$$?; wait; exit $$code
-	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
+	@$(BIN)/pytest -m "$(if $(ALL),not slow,essential or not (lab or long or slow))" -n $(JOBS) --dist worksteal --no-loadscope-reorder
 
 combinations: test-tools  ## one life of a cluster in every pair of settings, judged by a witness
 	@$(BIN)/pytest -m slow tests/combinations -n 2 --maxschedchunk 1 --durations=12
@@ -66,10 +66,11 @@ unit: $(READY)
 e2e: lab-tools  ## only the tests on the lab
 	@$(BIN)/pytest -m "lab and not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
+test-all: ALL = 1
 test-all: export FLEETRECOVER_SEED ?= 1
 test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
 test-all: slow-tools types-macos $(if $(SLICE),,test)  ## every test, on fixed seeds; SLICE=1..24 runs only that part of the slow tier
-	@$(BIN)/pytest -m slow $(SLICE:%=--slice=%) \
+	@$(BIN)/pytest -m slow $(SLICE:%=--slice=%) $(if $(CHANGED),--changed) \
 	  -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15 --junitxml=out/durations/$(or $(SLICE),all).xml
 
 durations: $(READY)  ## store the times of the last runs of test-all; ARGS=--balance also evens out the slices

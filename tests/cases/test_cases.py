@@ -24,7 +24,7 @@ def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def tenths():
-    """`make test` runs the first tenth of the cheap kinds: each command is a process of its own, each node an sshd."""
+    """`make test ALL=1` runs the first tenth of the cheap kinds: each command is a process of its own, each node an sshd."""
     for kind in KINDS:
         names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))
         for part in range(min(10, len(names))):

@@ -37,6 +37,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> surface.Release:
 
 
 @pytest.mark.long
+@pytest.mark.essential
 @pytest.mark.parametrize("part", surface.PARTS)
 def test_the_documented_interface_of_the_last_release_still_exists(checkout, part):
     _, breaks = surface.PARTS[part]
@@ -44,6 +45,7 @@ def test_the_documented_interface_of_the_last_release_still_exists(checkout, par
 
 
 @pytest.mark.long
+@pytest.mark.essential
 @pytest.mark.parametrize(
     ("release", "case"),
     [

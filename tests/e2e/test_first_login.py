@@ -107,6 +107,7 @@ def logins(lab, host):
 
 
 @NEEDS_SYSTEMD
+@pytest.mark.essential
 def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tmp_path):
     """Only the address is replaced. The password is typed twice, because the first has a typo.
 

@@ -168,6 +168,7 @@ def test_snapshots_are_interchangeable_with_etcds_own_tools(fleet: Fleet, versio
     assert content(lab, "etcd3") == kept
 
 
+@pytest.mark.essential
 def test_a_snapshot_is_saved_without_quorum_and_a_restore_brings_clients_back(at_work) -> None:
     """A lone member gives a snapshot; `diagnose` tells of one that is ahead of every log; nothing falls back to it."""
     lab, tool, work = at_work(once_restored=False)

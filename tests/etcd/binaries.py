@@ -13,7 +13,7 @@ from tests.machine import unavailable
 VERSIONS = ("3.3.25", "3.4.23", "3.5.16", "3.5.30")
 BUILT = tuple(gobuild.list_buildable_versions())
 ALL = [pytest.param(version, marks=() if version == "3.5.30" else pytest.mark.slow) for version in (*VERSIONS, *BUILT)]
-"""For `parametrize`: `make test` uses 3.5.30, `make test-all` every version. Building 3.6 and 3.7 takes minutes."""
+"""For `parametrize`: `make test ALL=1` uses 3.5.30, `make test-all` every version. Building 3.6 and 3.7 takes minutes."""
 
 
 @functools.cache

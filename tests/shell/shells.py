@@ -11,7 +11,7 @@ from fleetrecover.model import Command
 
 SHELLS = [shell for shell in (["dash"], ["bash"], ["busybox", "sh"]) if shutil.which(shell[0])]
 EACH_SHELL = [pytest.param(shell, id=shell[0], marks=() if shell == ["dash"] else pytest.mark.long) for shell in SHELLS]
-"""For `parametrize`: `make check` uses dash alone, `make test` every shell unless the test is `sampled`."""
+"""For `parametrize`: `make check` uses dash alone, `make test ALL=1` every shell unless the test is `sampled`."""
 
 
 def begin(shell: list[str], command: Command, path: Path | None = None, **env: str) -> subprocess.Popen[bytes]:

@@ -31,7 +31,7 @@ from tests.worlds.outages import draw
 LIVES = 16
 WORLDS = 40
 PARTS = [0, *(pytest.param(part, marks=pytest.mark.slow) for part in range(1, 10))]
-"""`make test` plays one part, `make test-all` all ten, and `make generated` 100,000 worlds."""
+"""`make test ALL=1` plays one part, `make test-all` all ten, and `make generated` 100,000 worlds."""
 
 
 @pytest.fixture
