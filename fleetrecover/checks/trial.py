@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from fleetrecover.checks.base import Check
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_codes_of_check
 from fleetrecover.language import N_, _
 
 
@@ -44,4 +44,5 @@ def _describe_trial(trial: SnapshotTrial) -> Finding:
 
 
 def build_trial_check(trial: SnapshotTrial) -> Check:
-    return Check("trial", _("a trial of the latest snapshot"), lambda __: [_describe_trial(trial)])
+    codes = finding_codes_of_check("trial")
+    return Check("trial", _("a trial of the latest snapshot"), lambda __: [_describe_trial(trial)], codes)

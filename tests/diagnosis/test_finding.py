@@ -6,6 +6,7 @@ import pytest
 
 from fleetrecover.checks import kubernetes
 from fleetrecover.checks.table import ALL
+from fleetrecover.checks.trial import SnapshotTrial, build_trial_check
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import (
     Finding,
@@ -53,7 +54,7 @@ def declared_types():
 
 def test_every_type_names_a_check_and_remedies_that_exist():
     """A misspelt remedy would forbid nothing."""
-    rows = {check.name: check for check in (*ALL, kubernetes.CHECK)}
+    rows = {check.name: check for check in (*ALL, kubernetes.CHECK, build_trial_check(SnapshotTrial()))}
     for declared in declared_types():
         assert declared.check == "cluster" or declared.code in rows[declared.check].codes
         assert set(declared.forbids) <= {remedy.value for remedy in Remedy}

@@ -68,13 +68,14 @@ def test_the_last_writes_are_found_in_a_tree_of_any_depth(below: int, keys: int)
         assert found.items() <= last.items() or min(found) < min(last)
 
 
-def test_of_large_values_only_the_last_ones_are_read(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_of_large_values_only_the_last_ones_are_read() -> None:
     """What is taken from a node is bounded, whatever its database claims."""
     rows = {revision(n): b"x" * 20_000 for n in range(2, 12)}
     data = DbWriter().build({b"key": rows, b"meta": {}})
     assert len(run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))) == 10
-    monkeypatch.setattr(_pages, "MAX_NODE", 3 * 4 * 4096)  # four pages behind the first one of each
-    assert [*run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))] == [revision(n) for n in (9, 10, 11)]
+    # four pages behind the first one of each
+    plan = _pages.plan_key_rows_read("db", revision(2), revision(11), max_bytes=3 * 4 * 4096)
+    assert [key for key, _ in run_read_plan(plan, Recorder(data))] == [revision(n) for n in (9, 10, 11)]
 
 
 def test_for_one_write_only_its_own_pages_are_read() -> None:

@@ -89,6 +89,15 @@ def bare_options(hint: str) -> set[str]:
     return set(re.findall(r"(?<![\w-])--[a-z][a-z-]+", prose)) - ETCDS_OWN
 
 
+def texts_outside_commands(node: ast.AST):
+    """Yield the constants of an expression, apart from the words of its commands for the workstation."""
+    if isinstance(node, ast.Constant):
+        yield node
+    elif not (isinstance(node, ast.Call) and getattr(node.func, "id", "") == "Local"):
+        for child in ast.iter_child_nodes(node):
+            yield from texts_outside_commands(child)
+
+
 ETCDS_OWN = {"--force-new-cluster", "--quota-backend-bytes", "--initial-cluster"}
 
 
@@ -118,8 +127,7 @@ def test_each_option_in_a_hint_about_a_source_exists_on_init_and_on_recover() ->
         if module.startswith(shared)
         for argument in nodes_of(module, ast.keyword)
         if argument.arg == "hint"
-        for text in ast.walk(argument)
-        if isinstance(text, ast.Constant)
+        for text in texts_outside_commands(argument)
         for option in bare_options(str(text.value))
     }
     assert "--group" in named

@@ -34,6 +34,7 @@ CANNOT_RUN = {
     "manual.rke_up": NO_RKE,
     "manual.rke_restore_snapshot": NO_RKE.replace("test_printed_commands.py", "test_rke_restore.py"),
     "manual.rke_rotate_certificates": NO_RKE,
+    "manual.restore_server_snapshot": "k3s's and RKE2's own restore, which needs the real program",
     "PodManualCommands.etcdctl with crictl": NO_CRICTL,
     "PodManualCommands.get_image with crictl": NO_CRICTL,
     "PodManualCommands.list with crictl": NO_CRICTL,

@@ -142,18 +142,18 @@ def keep(run: str, **more: bool) -> RunDir:
     return RunDir(run, "/keep", RunManifest(run, "prod", "etcd1", "2026", "reset"), **more)  # type: ignore[arg-type]
 
 
-def test_last_selects_the_latest_run_that_is_not_undone() -> None:
+def test_last_selects_the_latest_run_even_if_it_is_undone() -> None:
     trial = RunDir("trial-9", "/keep", None)
     first, second = (
         node(1, run_dirs=(keep("r1", finished=True), keep("r2"), trial)),
         node(2, run_dirs=(keep("r3", undone=True),)),
     )
     looked = survey(first, second)
-    assert find_run_id_on_nodes(looked, LAST) == "r2"
-    assert find_run_id_on_nodes(looked, "r3") == "r3"
+    assert find_run_id_on_nodes(looked, LAST) == "r3"
+    assert find_run_id_on_nodes(looked, "r2") == "r2"
     assert closed_run_ids(looked) == ("r1", "r3")
     with pytest.raises(InputError):
-        find_run_id_on_nodes(survey(node(1, run_dirs=(keep("r3", undone=True),))), LAST)
+        find_run_id_on_nodes(survey(node(1, run_dirs=(trial,))), LAST)
 
 
 def test_unreachable_nodes_are_not_reported_as_an_unknown_run() -> None:

@@ -45,7 +45,7 @@ WithTrial = Annotated[
 def check(
     without: WithoutHost = None, every: AllIn = None, prometheus: Textfile = None, trial: WithTrial = False
 ) -> None:
-    """Check a healthy cluster for anything that would block a recovery (read only). Exit code 0, 10, 11 or 12."""
+    """Check a healthy cluster for anything that would block a recovery (only --trial writes). Exit code 0, 10, 11 or 12."""
     if every is not None and without is not None:
         raise UsageError(_("--without asks about a host of one cluster, --all about many clusters; give one of them"))
     if every is not None and trial:
