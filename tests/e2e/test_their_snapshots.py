@@ -34,7 +34,7 @@ def test_a_snapshot_that_a_restore_gave_up_can_be_restored_after_rke_has_deleted
     assert content(lab, "etcd1") == everything
 
 
-def test_a_recovery_moves_the_snapshot_that_is_ahead_of_its_survivor_and_its_undo_moves_it_back(fleet: Fleet) -> None:
+def test_a_recovery_moves_the_snapshot_that_is_ahead_of_its_survivor_and_its_undo_leaves_it_kept(fleet: Fleet) -> None:
     lab, tool = fleet(3)
     lab.client().fill("/k/", 10)
     lab.shell("etcd1", "docker stop etcd")
@@ -49,7 +49,9 @@ def test_a_recovery_moves_the_snapshot_that_is_ahead_of_its_survivor_and_its_und
     assert f"will move to {KEPT}" in " ".join(recovered.err.split()), recovered.err
     assert lab.shell("etcd2", f"ls {DIRECTORY}; ls {KEPT}").strip().endswith(f"-{ahead}")
     undone = tool.run("undo", "--last", "--keep-revision", "--yes", lab.name)
-    assert lab.shell("etcd2", f"ls {KEPT}; ls {DIRECTORY}").split() == [ahead], undone.err
+    assert undone.code == 0, undone.err
+    # The data that is back lacks its writes too.
+    assert lab.shell("etcd2", f"ls {DIRECTORY}; ls {KEPT}").split() == [f"revision-3-{ahead}"]
 
 
 def save_as_a_job(lab, name: str) -> None:
