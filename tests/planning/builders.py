@@ -6,7 +6,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.interrupted import mark_stale_runs_finished
+from fleetrecover.cluster.interrupted import list_idle_undos, mark_stale_runs_finished, resolve_open_undos
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -304,7 +304,10 @@ def assert_recovers_or_undoes(half: UndoFleet, wish: RecoverOptions, before: obj
     """Assert that recover finishes or names the open undo, and that undo restores all. Return whether recover refused."""
     found = diagnose(mark_stale_runs_finished(half.survey(), wish), wish)
     refused = found.remedy is Remedy.BLOCKED
-    if refused:
+    if wish.dead and list_idle_undos(idle := resolve_open_undos(half.survey(), wish.dead)):
+        # `recover --dead` cancels such an undo, with a step that these fakes lack.
+        assert "undo-open" not in [f.code for f in diagnose(mark_stale_runs_finished(idle, wish), wish).findings]
+    elif refused:
         assert [f.code for f in found.findings if f.message == found.why] == ["undo-open"]
         assert RUN in next(f.advice for f in found.findings if f.code == "undo-open")
     else:
