@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from fleetrecover.cluster.distributions import describe_missing_etcd
 from fleetrecover.cluster.members import ClusterMember, logs_needed_for_all_writes, quorum
 from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.errors import InputError
@@ -81,6 +82,8 @@ class Without:
 def assess_host_takedown(survey: Survey, conclusion: Conclusion, host: str) -> Without:
     """Decide whether a host may be taken down. Raises InputError if it is not in the inventory."""
     names = [node.name for node in survey.nodes]
+    if host in survey.without_etcd:
+        raise InputError(describe_missing_etcd(host, survey.without_etcd[host]))
     if host not in names:
         raise InputError(
             _("--without {host}: there is no such host in the inventory", host=host),

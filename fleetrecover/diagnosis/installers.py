@@ -13,6 +13,7 @@ from fleetrecover.cluster.distributions import (
 from fleetrecover.cluster.histories import best_node_ahead_of_cluster
 from fleetrecover.cluster.instances import own_container, own_instance_name
 from fleetrecover.cluster.members import choose_peer_address, live_members
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, then_recover
@@ -207,7 +208,8 @@ def server_install_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
     if not needs_server_install(survey, node):
         return
     servers = [(each, server) for each in survey.nodes if (server := k3s_or_rke2_server_of(survey, each))]
-    contact, server = max(servers, key=lambda pair: (pair[0].is_healthy, pair[0].has_member_data))
+    # A wiped server that has founded an empty cluster is healthy too, and has another token.
+    contact, server = max(servers, key=lambda pair: (Replica.from_node(pair[0]).revision or 0, pair[0].is_healthy))
     yield _NOT_INSTALLED.build_finding(
         node.name,
         program=server.program,

@@ -17,10 +17,11 @@ from fleetrecover.language import _
 from fleetrecover.runtime.base import Read
 from fleetrecover.shell import distributions
 
-_NAMES = {"d": "data-dir", "t": "token", "c": "config"}
+_NAMES = {"d": "data-dir", "t": "token", "c": "config", "s": "server"}
 _SWITCHES = ("disable-apiserver", "disable-etcd")
 _WANTED = (
     *("data-dir", "token", "token-file", "config", "https-listen-port", "etcd-snapshot-dir", "datastore-endpoint"),
+    "server",
     *_SWITCHES,
 )
 
@@ -72,7 +73,8 @@ def _find_other_datastore(settings: Mapping[str, str], files: distributions.Serv
         return Datastore.EXTERNAL
     if settings["disable-etcd"].lower() in ("true", "yes", "1"):
         return Datastore.OTHER_SERVERS
-    return Datastore.SQLITE if files.sqlite else None
+    # With `server:` it joins the others' etcd, whatever an earlier start has left.
+    return Datastore.SQLITE if files.sqlite and not settings["server"] else None
 
 
 def _parse_server_flags(argv: Sequence[str]) -> dict[str, str]:

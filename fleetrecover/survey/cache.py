@@ -37,6 +37,7 @@ class HostHints:
     awaited: dict[str, Policy] = field(default_factory=dict)  # hosts that a survey waits for if they are lost
     responded: set[str] = field(default_factory=set)  # hosts whose etcd has responded so far
     are_contents_in_doubt: bool = False  # a member has failed etcd's initial corruption check
+    is_for_restore: bool = False  # the operator has a snapshot, so a server on SQLite may have had etcd
 
 
 @dataclass(kw_only=True)

@@ -329,7 +329,8 @@ def _read_all_nodes(
         for host in fleet.hosts
     ]
     survey = Survey(fleet, tuple(nodes), utc_now_iso(), binaries=read_binaries(fleet.etcd.binaries))
-    return drop_servers_without_etcd(resolve_open_undos(with_local_host_names(survey)), transport)
+    survey = resolve_open_undos(with_local_host_names(survey))
+    return drop_servers_without_etcd(survey, transport, is_for_restore=cache.hints.is_for_restore)
 
 
 def reread_lagging_nodes(

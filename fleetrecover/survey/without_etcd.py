@@ -17,7 +17,7 @@ class NoEtcd(InputError):
     """Every surveyed host is a server without etcd."""
 
 
-def drop_servers_without_etcd(survey: Survey, transport: Transport) -> Survey:
+def drop_servers_without_etcd(survey: Survey, transport: Transport, *, is_for_restore: bool = False) -> Survey:
     """Move those servers from `nodes` to `without_etcd`. Raises NoEtcd if no node is left."""
     dropped = {}
     for node in survey.nodes:
@@ -26,8 +26,12 @@ def drop_servers_without_etcd(survey: Survey, transport: Transport) -> Survey:
         if datastore is None or any(node.open_run_dirs()) or _is_named_as_member(survey, node):
             continue
         # A k3s server that has lost `server/db` starts on SQLite, unless it has `server:` or `cluster-init`.
-        if datastore is Datastore.SQLITE and not survey.healthy_nodes and _may_have_backups(survey, node, transport):
-            continue
+        if datastore is Datastore.SQLITE:
+            awaits_restore = not survey.healthy_nodes and (
+                is_for_restore or _may_have_snapshots(survey, node, transport)
+            )
+            if node.run_dirs or awaits_restore:  # a run has taken it for a member, and may still hold its service
+                continue
         dropped[node.name] = datastore
     if not dropped:
         return survey
@@ -56,12 +60,14 @@ def _is_named_as_member(survey: Survey, node: NodeFacts) -> bool:
     return node.hostname in hostnames or not addresses.isdisjoint(addresses_of(node))
 
 
-def _may_have_backups(survey: Survey, node: NodeFacts, transport: Transport) -> bool:
-    """Return whether a server has a run's backup or a snapshot. A directory that cannot be read may hold one."""
+def _may_have_snapshots(survey: Survey, node: NodeFacts, transport: Transport) -> bool:
+    """Return whether a server may have a snapshot. A bucket, or a directory that cannot be read, may hold one."""
+    if survey.fleet.s3 is not None:
+        return True
     server, reader = k3s_or_rke2_server_of(survey, node), NodeReader(node.host, transport)
     assert server is not None
     try:
         found = [reader.read(glance_at_snapshot_dir(path)) for path in (server.snapshots, survey.fleet.etcd.snapshots)]
     except FormatError, RemoteError:
         return True
-    return bool(node.run_dirs) or any(directory.forbidden or directory.files for directory in found)
+    return any(directory.forbidden or directory.files for directory in found)

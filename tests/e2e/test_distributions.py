@@ -458,7 +458,7 @@ def test_a_server_with_only_the_control_plane_is_left_alone_by_a_recovery(fleet:
 
 
 @pytest.mark.slow
-def test_a_server_on_sqlite_is_restored_only_if_it_has_snapshots(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_server_on_sqlite_is_advised_a_restore_only_if_it_has_snapshots(fleet: Fleet, tmp_path: Path) -> None:
     lab, tool = fleet(1, "3.5.30", runtime="k3s")
     written = lab.client().fill("/before/", 50)
     lab.shell("etcd1", f"k3s etcd-snapshot save; mv {SERVER}/db/snapshots /root/")
@@ -476,7 +476,8 @@ def test_a_server_on_sqlite_is_restored_only_if_it_has_snapshots(fleet: Fleet, t
     assert lost.code == 11, lost.out
     assert "has started on SQLite" in lost.out
     assert "snapshot restore" in lost.out
-    snapshot = lab.shell("etcd1", f"ls {SERVER}/db/snapshots/*").strip()
+    lab.shell("etcd1", f"mv {SERVER}/db/snapshots /root/")  # as if the only copy came from another machine
+    snapshot = lab.shell("etcd1", "ls /root/snapshots/*").strip()
     restored = tool.run("snapshot", "restore", f"etcd1:{snapshot}", "--yes", lab.name)
     assert restored.code == 0, restored.err
     assert_ready(lab, tool, written)

@@ -11,6 +11,7 @@ from fleetrecover.facts import Datastore, Server
 from fleetrecover.flows.offline import SavedSurvey, read_saved_survey, serialize_saved_survey
 from fleetrecover.model import Host
 from fleetrecover.survey.without_etcd import NoEtcd, drop_servers_without_etcd
+from tests.fakes.bucket import SETTINGS
 from tests.fakes.local import LocalTransport
 from tests.planning.builders import (
     healthy_survey,
@@ -89,6 +90,22 @@ def test_a_server_on_sqlite_with_snapshots_stays_only_while_no_member_serves(bes
     found = diagnose(drop(beside(stopped_survey(), Datastore.SQLITE, alone=True)), RecoverOptions())
     assert any("other has started on SQLite" in each.message for each in found.findings)
     assert "snapshot" in found.cause.advice
+
+
+def test_a_server_on_sqlite_that_a_finished_run_has_left_out_stays(beside):
+    survey = with_node(beside(healthy_survey(), Datastore.SQLITE), "other", run_dirs=(recorded_run(finished=True),))
+    assert drop(survey).without_etcd == {}
+
+
+@pytest.mark.parametrize(("cluster", "dropped"), [(stopped_survey, []), (healthy_survey, ["other"])])
+def test_a_restore_keeps_a_server_on_sqlite_while_no_member_serves(beside, cluster, dropped):
+    survey = drop_servers_without_etcd(beside(cluster(), Datastore.SQLITE), LocalTransport(), is_for_restore=True)
+    assert list(survey.without_etcd) == dropped
+
+
+def test_a_bucket_may_have_the_snapshots_of_a_server_on_sqlite(beside):
+    survey = beside(stopped_survey(), Datastore.SQLITE, alone=True)
+    assert drop(replace(survey, fleet=replace(survey.fleet, s3=SETTINGS))).without_etcd == {}
 
 
 def test_a_saved_survey_keeps_such_a_server(beside, tmp_path):

@@ -160,7 +160,7 @@ class RestorePlanner:
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
-        cache = ReadCache(hints=HostHints(data_dirs=self.places))
+        cache = ReadCache(hints=HostHints(data_dirs=self.places, is_for_restore=True))
         survey = take_survey(self.env.fleet, self.env.transport, cache=cache)
         refuse_missing_permissions(survey.nodes)
         survey = resolve_open_undos(survey, resolve_dead_arguments(survey, RecoverOptions(self.options.dead)).dead)

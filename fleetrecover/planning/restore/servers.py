@@ -43,6 +43,8 @@ def _is_member_of_snapshot(survey: Survey, inputs: RestoreInputs, node: NodeFact
     own = own_container(survey, node)
     if own is None or own.etcd_name not in {member.name for member in inputs.chosen.members}:
         return False
+    if node.has_member_data and Replica.from_node(node).revision is None:  # nothing shows another founding
+        return True
     # The name outlasts a founding if only `member` was deleted. A newer CA alone may come from a rotation.
     return not (_has_ca_newer_than_snapshot(inputs, node) and _is_behind_snapshot(inputs, node))
 
@@ -82,8 +84,9 @@ def _build_own_restore_refusal(survey: Survey, inputs: RestoreInputs, node: Node
             program=server.program,
         ),
         hint=_(
-            "use {program}'s own restore. In {config} on {node}, remove `server:` and set `token:` to the token of the "
-            "snapshot's cluster. With the snapshot at {path} there, run `{restore}`",
+            "use {program}'s own restore, with {program} stopped on any other server. In {config} on {node}, remove "
+            "`server:` and set `token:` to the token of the snapshot's cluster. With the snapshot at {path} there, run "
+            "`{restore}`. Other servers then rejoin with `{recover}`",
             program=server.program,
             config=server.config,
             node=node.name,

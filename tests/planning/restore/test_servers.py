@@ -74,6 +74,10 @@ def test_an_unchanged_server_keeps_its_files_and_needs_its_token_only_on_disk(re
     assert moved(plan(single_server("disk", revision), ca_time, **facts)) == []
 
 
+def test_a_member_of_the_snapshot_whose_database_is_unreadable_keeps_its_files():
+    assert moved(plan(with_node(single_server("disk"), "n1", db=None), NEWER, is_named=True)) == []
+
+
 def test_a_server_that_has_lost_only_its_data_keeps_its_files():
     assert moved(plan(with_server(stopped_survey(1, 1), "n1", token="disk"), OLDER, by_file_time=True)) == []
 
