@@ -1,6 +1,7 @@
 """k3s and RKE2, whose etcd is their own, as stand-ins around a real one (`fleetrecover/lab/rancher.py`)."""
 
 import json
+import os
 import re
 import signal
 from dataclasses import replace
@@ -9,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import limits
+from fleetrecover.etcd.pages import META_FIELDS, PAGE_HEADER, fnv64a
 from fleetrecover.lab import Lab, systemd
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import UNITS
@@ -239,6 +241,37 @@ def test_a_copy_gets_the_quota_of_etcds_file_and_not_its_unknown_key(fleet: Flee
     copies = [record for record in records if done["run"] in record["data-dir"]]
     assert {record["quota-backend-bytes"] for record in copies} == {quota}
     assert_whole(lab, tool, acknowledged)
+
+
+def add_free_pages(database: Path, size: int) -> None:
+    """Grow a database to `size` bytes with a hole. etcd counts free pages against its quota, like deleted keys."""
+    with database.open("r+b") as file:
+        for offset in (PAGE_HEADER.size, 4096 + PAGE_HEADER.size):
+            *fields, _, txid, _ = META_FIELDS.unpack(os.pread(file.fileno(), META_FIELDS.size, offset))
+            body = META_FIELDS.pack(*fields, size // 4096, txid, 0)[:-8]
+            os.pwrite(file.fileno(), body + fnv64a(body).to_bytes(8, "little"), offset)
+        file.truncate(size)
+
+
+@pytest.mark.slow
+def test_a_copy_replays_a_log_beyond_the_default_quota(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.5.30", runtime="k3s")
+    database = f"{data('k3s')}/snap/db"
+    lab.shell("etcd1", f"sed -i '/^logger: zap$/a quota-backend-bytes: {8 * 2**30}' /usr/local/bin/k3s")
+    lab.shell("etcd1", "systemctl stop k3s")
+    add_free_pages(lab.host("etcd1").path(database), 2 * 2**30 + 2**20)
+    lab.shell("etcd1", f"cp {database} /root/db; systemctl start k3s")
+    lab.wait_healthy()
+    written = lab.client().fill("/beyond/", 50, host="etcd1")
+    lab.power_off("etcd2", "etcd3")
+    lab.shell("etcd1", f"systemctl stop k3s; cp /root/db {database}")  # the writes are now only in the WAL
+
+    done = tool.recover(lab.name, "--dead", "etcd2,etcd3").document
+
+    assert done["outcome"] == "recovered"
+    assert lab.client().verify(written, "etcd1").is_intact
+    assert lab.shell("etcd1", f"{ETCDCTL} alarm list") == ""
+    assert lab.shell("etcd1", f"{ETCDCTL} put /after 1") == "OK\n"
 
 
 @pytest.mark.slow
