@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from fleetrecover.cluster.interrupted import mark_stale_runs_finished
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished, resolve_open_undos
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -18,7 +18,7 @@ RUN, NEXT = "r20260101T000000Z-abcd", "r20260102T000000Z-abcd"
 
 def planned(fleet: FakeFleet, wish: RecoverOptions) -> tuple[Diagnosis, Plan | None]:
     """The verdict and the plan that a look at the fleet gives now; no plan where nothing is to be done."""
-    survey = mark_stale_runs_finished(fleet.survey(), wish)
+    survey = mark_stale_runs_finished(resolve_open_undos(fleet.survey(), wish.dead), wish)
     diagnosis = diagnose(survey, wish)
     assert diagnosis.remedy is not Remedy.BLOCKED, diagnosis.why
     if diagnosis.remedy is Remedy.NONE:

@@ -21,6 +21,8 @@ class UndoFleet(FakeFleet):
                 yield lambda: self._record(node, step)
             case s.BeginUndo():
                 yield lambda: self._keep(node, step.paths, undoing=True, finished=False)
+            case s.CancelUndo():
+                yield lambda: self._keep(node, step.earlier, undoing=False)
             case s.RemoveOurs():
                 yield lambda: self._drop_ours(node)
                 yield lambda: self._drop_twins(node)

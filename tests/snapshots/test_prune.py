@@ -58,7 +58,7 @@ def test_random_fleets_keep_the_newest_of_each_node() -> None:
         found = select_expired_snapshots(made, keep, 0, NOW, period)
         assert len(found.rows) + len(found.kept) == len(made.rows)
         assert made.youngest_intact in found.kept
-        for point in group_by_point_in_time(made.rows, period, NOW):
+        for point in group_by_point_in_time(made.rows, period, lambda row: (row.time,)):
             places = [place for row in point for place in row.places]
             assert len(places) == len(set(places)), "one of each node"
 
