@@ -213,6 +213,11 @@ def _failure_rows(survey: Survey, plan: Plan | RestorePlan) -> list[tuple[str, s
         return []
     if isinstance(plan, RestorePlan):
         text = _("any member that fails is removed, if no write is lost")
+    elif not plan.exact and plan.remedy in (Remedy.REPAIR, Remedy.START):
+        text = _(
+            "any member that fails is replaced or removed, if no write is lost. If that costs the quorum, all members "
+            "are rebuilt from one"
+        )
     elif not plan.exact:
         text = _("any member that fails is replaced or removed, if no write is lost")
     elif plan.remedy is Remedy.START or plan.later_repair is not None:  # a saved plan includes that repair

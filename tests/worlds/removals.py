@@ -54,5 +54,7 @@ def _is_named(world: World, text: str, member: int, numbers: set[int]) -> bool:
     listed = rf"\b(remove|replace) (members? )?([\w ]+, )*(member )?({names})\b"
     if re.search(rf"{listed}|start ({names}), or replace|\b({names})(, \w+)* will no longer be", text, re.IGNORECASE):
         return True
+    if world.failed_hosts and "If that costs the quorum, all members are rebuilt" in text:
+        return True
     has_failed = any(host.name in world.failed_hosts or host.is_broken for host in hosts)
     return has_failed and re.search(r"On failure: +any member that fails is (replaced or )?removed", text) is not None
