@@ -28,6 +28,8 @@ from tests.fakes.local import Quiet
 from tests.shell.shells import EACH_SHELL
 from tests.snapshots.files import leased_at, rke_zip, snapshot_at, uncompacted
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture
 def cluster(tmp_path, monkeypatch, capsys):

@@ -17,6 +17,8 @@ from tests.fakes.bucket import SETTINGS, MemoryBucket
 from tests.fakes.local import Quiet
 from tests.snapshots.files import leased_at, snapshot_at, snapshot_of, uncompacted
 
+pytestmark = pytest.mark.long
+
 NOW = 1_800_000_000
 
 

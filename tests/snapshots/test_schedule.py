@@ -21,6 +21,8 @@ from tests.fakes.local import Quiet
 from tests.shell.shells import EACH_SHELL
 from tests.snapshots.files import snapshot_at
 
+pytestmark = pytest.mark.long
+
 RELEASED = Path(__file__).with_name("schedule-0.8.0.sh").read_text()
 """The script that 0.8.0 writes for `--every 1h --keep 8 --for 1d`."""
 RUN = "r20260101T000000Z-abcd"
