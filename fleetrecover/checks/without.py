@@ -2,7 +2,6 @@
 
 from dataclasses import dataclass
 
-from fleetrecover.cluster.distributions import describe_missing_etcd
 from fleetrecover.cluster.members import ClusterMember, logs_needed_for_all_writes, quorum
 from fleetrecover.endings.conclusion import Conclusion
 from fleetrecover.errors import InputError
@@ -82,9 +81,7 @@ class Without:
 def assess_host_takedown(survey: Survey, conclusion: Conclusion, host: str) -> Without:
     """Decide whether a host may be taken down. Raises InputError if it is not in the inventory."""
     names = [node.name for node in survey.nodes]
-    if host in survey.without_etcd:
-        raise InputError(describe_missing_etcd(host, survey.without_etcd[host]))
-    if host not in names:
+    if host not in names and host not in survey.without_etcd:
         raise InputError(
             _("--without {host}: there is no such host in the inventory", host=host),
             hint=_("hosts: {hosts}", hosts=", ".join(names)),

@@ -203,13 +203,17 @@ _NOT_INSTALLED = FindingType(
 )
 
 
+def _rank_as_contact(node: NodeFacts) -> tuple[int, bool, bool]:
+    """Health comes last: a wiped server that has founded an empty cluster is healthy, and has another token."""
+    return Replica.from_node(node).revision or 0, node.has_member_data, node.is_healthy
+
+
 def server_install_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Give a replaced server its steps. Without `server:` it would found another cluster."""
     if not needs_server_install(survey, node):
         return
     servers = [(each, server) for each in survey.nodes if (server := k3s_or_rke2_server_of(survey, each))]
-    # A wiped server that has founded an empty cluster is healthy too, and has another token.
-    contact, server = max(servers, key=lambda pair: (Replica.from_node(pair[0]).revision or 0, pair[0].is_healthy))
+    contact, server = max(servers, key=lambda pair: _rank_as_contact(pair[0]))
     yield _NOT_INSTALLED.build_finding(
         node.name,
         program=server.program,

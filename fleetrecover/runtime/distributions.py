@@ -41,6 +41,7 @@ def read_distribution_server(
         or f"/etc/rancher/{distribution}/config.yaml"
     )
     found = {name: environment.get(f"{distribution}_{name}".upper().replace("-", "_"), "") for name in _WANTED}
+    found["server"] = environment.get(f"{distribution}_URL".upper(), "")
     configuration = read(distributions.read_server_config(path))
     for name, content in configuration:
         found |= _parse_server_settings(name, content)

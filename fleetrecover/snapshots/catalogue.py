@@ -108,10 +108,9 @@ def list_files_called(catalogue: Catalogue, wanted: str) -> list[SnapshotCopy]:
     else:
         name = wanted
     called = [file for file in files if name in (file.name, strip_archive_suffix(file.name))]
-    # A kept file answers to its old name only until a file on its host, or a later one elsewhere, takes that name.
+    # A kept file answers to its old name only until a new file on its host takes that name.
     taken = {file.location for file in called}
-    since = max((file.mtime for file in called), default=0) - AHEAD.total_seconds()
-    others = [file for file in files if file.location not in taken and file.mtime >= since]
+    others = [file for file in files if file.location not in taken]
     return called + [file for file in others if name in (file.original_name, strip_archive_suffix(file.original_name))]
 
 

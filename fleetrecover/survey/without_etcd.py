@@ -19,6 +19,8 @@ class NoEtcd(InputError):
 
 def drop_servers_without_etcd(survey: Survey, transport: Transport, *, is_for_restore: bool = False) -> Survey:
     """Move those servers from `nodes` to `without_etcd`. Raises NoEtcd if no node is left."""
+    # A WAL would name the server if it had been a member.
+    may_be_restored = (is_for_restore or survey.fleet.s3 is not None) and all(node.log is None for node in survey.nodes)
     dropped = {}
     for node in survey.nodes:
         datastore = datastore_without_etcd(survey, node)
@@ -28,7 +30,7 @@ def drop_servers_without_etcd(survey: Survey, transport: Transport, *, is_for_re
         # A k3s server that has lost `server/db` starts on SQLite, unless it has `server:` or `cluster-init`.
         if datastore is Datastore.SQLITE:
             awaits_restore = not survey.healthy_nodes and (
-                is_for_restore or _may_have_snapshots(survey, node, transport)
+                may_be_restored or _may_have_snapshots(survey, node, transport)
             )
             if node.run_dirs or awaits_restore:  # a run has taken it for a member, and may still hold its service
                 continue
@@ -61,9 +63,7 @@ def _is_named_as_member(survey: Survey, node: NodeFacts) -> bool:
 
 
 def _may_have_snapshots(survey: Survey, node: NodeFacts, transport: Transport) -> bool:
-    """Return whether a server may have a snapshot. A bucket, or a directory that cannot be read, may hold one."""
-    if survey.fleet.s3 is not None:
-        return True
+    """Return whether a server may have a snapshot. A directory that cannot be read may hold one."""
     server, reader = k3s_or_rke2_server_of(survey, node), NodeReader(node.host, transport)
     assert server is not None
     try:

@@ -113,14 +113,14 @@ def test_an_undo_leaves_a_snapshot_in_kept_if_the_old_data_lacks_its_writes(clus
     assert bool(cluster.kept_files()) == stays
 
 
-def test_only_a_later_file_on_another_host_takes_the_name_of_a_moved_one(cluster):
+def test_a_file_on_another_host_does_not_take_the_name_of_a_moved_one(cluster):
     _, *restored = take(cluster, "nightly.db", "etcd2")
     _, revision, _ = take(cluster, "nightly.db")
     cluster.restore(*restored)
     assert fetch(cluster, "nightly.db") == revision
     cluster.now += DAY
-    cluster.store("etcd2", "nightly.db", snapshot_at(revision - 1))
-    assert fetch(cluster, "nightly.db") == revision - 1
+    cluster.store("etcd2", "nightly.db", snapshot_at(revision - 1))  # an old snapshot, copied without its time
+    assert fetch(cluster, "nightly.db") == revision
 
 
 def test_a_new_file_takes_the_name_and_neither_an_undo_nor_a_later_run_touches_it(cluster):

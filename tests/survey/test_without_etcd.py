@@ -11,6 +11,7 @@ from fleetrecover.facts import Datastore, Server
 from fleetrecover.flows.offline import SavedSurvey, read_saved_survey, serialize_saved_survey
 from fleetrecover.model import Host
 from fleetrecover.survey.without_etcd import NoEtcd, drop_servers_without_etcd
+from tests.checks.builders import asked
 from tests.fakes.bucket import SETTINGS
 from tests.fakes.local import LocalTransport
 from tests.planning.builders import (
@@ -97,10 +98,15 @@ def test_a_server_on_sqlite_that_a_finished_run_has_left_out_stays(beside):
     assert drop(survey).without_etcd == {}
 
 
-@pytest.mark.parametrize(("cluster", "dropped"), [(stopped_survey, []), (healthy_survey, ["other"])])
-def test_a_restore_keeps_a_server_on_sqlite_while_no_member_serves(beside, cluster, dropped):
-    survey = drop_servers_without_etcd(beside(cluster(), Datastore.SQLITE), LocalTransport(), is_for_restore=True)
-    assert list(survey.without_etcd) == dropped
+@pytest.mark.parametrize(("alone", "dropped"), [(True, []), (False, ["other"])])
+def test_a_restore_keeps_a_server_on_sqlite_unless_a_wal_shows_that_it_is_no_member(beside, alone, dropped):
+    survey = beside(stopped_survey(), Datastore.SQLITE, alone=alone)
+    assert list(drop_servers_without_etcd(survey, LocalTransport(), is_for_restore=True).without_etcd) == dropped
+
+
+def test_a_server_without_etcd_may_be_taken_down(beside):
+    survey = drop(beside(healthy_survey(), Datastore.OTHER_SERVERS))
+    assert asked(survey, "other").allowed
 
 
 def test_a_bucket_may_have_the_snapshots_of_a_server_on_sqlite(beside):

@@ -145,6 +145,7 @@ def test_a_token_file_among_the_servers_own_files_is_only_on_disk(tmp_path):
     [
         ({}, "", "", None),
         ({"server/db/state.db": "SQLite"}, "", "", Datastore.SQLITE),
+        ({"server/db/state.db": "SQLite"}, "", "Environment=K3S_URL=https://10.0.0.1:6443", None),
         ({"server/db/state.db.migrated": "SQLite"}, "", "", None),
         ({"server/db/state.db": "SQLite", "config.yaml": "server: https://10.0.0.1:6443"}, "", "", None),
         ({"config.yaml": "datastore-endpoint: mysql://root:s3cret@db"}, "", "", Datastore.EXTERNAL),

@@ -13,7 +13,7 @@ from fleetrecover.cluster.distributions import (
 )
 from fleetrecover.cluster.instances import own_container, own_instance_name
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.diagnosis.suggestions import OnHost
+from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
@@ -86,11 +86,12 @@ def _build_own_restore_refusal(survey: Survey, inputs: RestoreInputs, node: Node
         hint=_(
             "use {program}'s own restore, with {program} stopped on any other server. In {config} on {node}, remove "
             "`server:` and set `token:` to the token of the snapshot's cluster. With the snapshot at {path} there, run "
-            "`{restore}`. Other servers then rejoin with `{recover}`",
+            "`{restore}`. Other servers then rejoin with `{rejoin}`",
             program=server.program,
             config=server.config,
             node=node.name,
             path=path,
             restore=OnHost(survey.fleet, node.host, restore),
+            rejoin=recover_command_with_survivor(node.name),  # their data may be ahead of the snapshot
         ),
     )

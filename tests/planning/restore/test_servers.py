@@ -102,6 +102,7 @@ def test_a_server_that_only_looks_refounded_is_left_to_its_own_restore(ca_time, 
     with pytest.raises(Refused, match="may have founded another cluster") as raised:
         plan(single_server(), ca_time, **facts)
     assert "k3s server --data-dir=/k3s --cluster-reset --cluster-reset-restore-path=SNAPSHOT" in raised.value.hint
+    assert "`fleetrecover recover --survivor n1`" in raised.value.hint
 
 
 def test_an_undo_puts_the_files_back_on_a_server_that_had_no_data():
