@@ -213,7 +213,7 @@ def findings() -> dict[str, Told]:
             for declared in _finding_types_in(value):
                 told = found[declared.code]
                 told.severities[declared.severity.name] = None
-                told.messages |= dict.fromkeys(_template_of(declared.message))
+                told.messages |= dict.fromkeys([*_template_of(declared.meaning), *_template_of(declared.message)])
                 advice = declared.advice.sentence if isinstance(declared.advice, NextStep) else declared.advice
                 told.advice |= dict.fromkeys(_template_of(advice))
     return dict(sorted(found.items()))

@@ -5,10 +5,10 @@ from collections.abc import Collection, Iterable
 from fleetrecover.checks.base import Check, Observed
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.language import _
+from fleetrecover.language import N_, _
 
 CODE = "verdict"
-NOT_HEALTHY = FindingType(CODE, Severity.ERROR, "{verdict}: {why}")
+NOT_HEALTHY = FindingType(CODE, Severity.ERROR, "{verdict}: {why}", meaning=N_("the cluster is not healthy"))
 
 
 def build_catch_all_check(other_checks: Collection[Check]) -> Check:

@@ -1,13 +1,18 @@
-"""Generate the manual page and the shell completion scripts from the commands' own help."""
+"""Generate the manual page and the shell completion scripts from the commands' own help and the findings' declarations."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from importlib import import_module
 from typing import Any
 
 from fleetrecover import __version__
 from fleetrecover.cli.group import EXAMPLES, first_sentence
+from fleetrecover.language.message import parse_template
+lazy from fleetrecover.diagnosis.finding import list_finding_types
 
 SHELLS = ("bash", "zsh", "fish")
+_DECLARE_FINDINGS = ("fleetrecover.checks.table", "fleetrecover.snapshots.findings")
+"""Importing these modules declares every finding code."""
 
 
 @dataclass(frozen=True)
@@ -79,7 +84,18 @@ def render_man_page(command: Any) -> str:
         ]
         for example in EXAMPLES.get(each.path, ()):
             lines += [".PP", "Example:", f".B fleetrecover {_escape_roff(example)}"]
-    return "\n".join(lines) + "\n"
+    return "\n".join([*lines, *_format_roff_findings()]) + "\n"
+
+
+def _format_roff_findings() -> Iterator[str]:
+    for module in _DECLARE_FINDINGS:
+        import_module(module)
+    yield ".SH FINDINGS"
+    yield "Each code is shown with its meaning, or with one of its messages. <name> stands for a value."
+    for declared in list_finding_types():
+        parts = parse_template(declared.meaning or declared.message)
+        sentence = "".join(part if isinstance(part, str) else f"<{part.name}>" for part in parts)
+        yield from (".TP", f".B {_escape_roff(declared.code)}", _escape_roff(sentence))
 
 
 def _format_roff_options(entry: ManualEntry) -> list[str]:

@@ -79,6 +79,8 @@ class FindingType:
     message: str
     advice: str | NextStep = ""
     _: KW_ONLY
+    meaning: str = ""
+    """What the man page says of the code, if `message` does not tell without its values."""
     check: str = "cluster"
     """The row of `fleetrecover check` that shows it."""
     degrades: bool = True
@@ -178,6 +180,11 @@ def _fill_template(template: str, fields: dict[str, object]) -> str:
 def finding_type_of(code: str) -> FindingType:
     """Return the type that declares a code. An undeclared code gets the default consequences and the message `{problem}`."""
     return _TYPES.get(code) or FindingType(code, Severity.WARNING, "{problem}", primary=False)
+
+
+def list_finding_types() -> list[FindingType]:
+    """Return the type of each code that the imported modules declare, in the order of the codes."""
+    return [_TYPES[code] for code in sorted(_TYPES)]
 
 
 def finding_codes_of_check(check: str) -> frozenset[str]:

@@ -571,7 +571,9 @@ def _diverged_logs_finding(survey: Survey, choice: Choice | NoChoice, unqueried_
     )
 
 
-SURVIVOR_FIXED = FindingType("pinned-survivor", Severity.ERROR, "{problem}")
+SURVIVOR_FIXED = FindingType(
+    "pinned-survivor", Severity.ERROR, "{problem}", meaning=N_("an open run cannot resume from its survivor")
+)
 
 
 def diagnose_run_to_resume(

@@ -60,7 +60,9 @@ def diagnose_and_verify(survey: Survey, options: RecoverOptions, hashes: Hashes 
     return conclude_from_diagnosis(survey, diagnose(survey, options), hashes)
 
 
-VERIFICATION_FAILED = FindingType("not-whole", Severity.WARNING, "{name}: {detail}")
+VERIFICATION_FAILED = FindingType(
+    "not-whole", Severity.WARNING, "{name}: {detail}", meaning=N_("a check of `verify` has failed")
+)
 _CONTENTS_DIFFER = VERIFICATION_FAILED.with_wording(N_("the members' contents differ: {detail}"))
 
 
@@ -196,7 +198,7 @@ def check_remedy_by_planning(survey: Survey, diagnosis: Diagnosis, options: Reco
     return update_diagnosis_from_plan(diagnosis, plan)
 
 
-PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}")
+PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}", meaning=N_("`recover` would refuse to run"))
 
 
 def mark_diagnosis_blocked(diagnosis: Diagnosis, error: Refused) -> Diagnosis:

@@ -3,6 +3,7 @@
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 
@@ -10,6 +11,7 @@ from fleetrecover.cli import manpage, root
 from fleetrecover.cli.group import EXAMPLES
 from fleetrecover.cli.root import build_click_group
 from fleetrecover.planning.recovery.methods.registry import METHODS
+from scripts.pages import findings
 
 
 def test_every_command_option_and_example_is_in_the_page() -> None:
@@ -26,6 +28,19 @@ def test_every_command_option_and_example_is_in_the_page() -> None:
     for told in EXAMPLES.values():
         assert all(f"fleetrecover {example}" in page for example in told)
     assert not re.search(r"^[.'](?!TH|SH|SS|PP|TP|B )", page, re.MULTILINE)
+
+
+@pytest.mark.long
+def test_the_page_explains_every_finding_code() -> None:
+    """It runs in a process of its own, because a code is known only once its module is imported."""
+    page = subprocess.check_output([sys.executable, "-m", "fleetrecover", "manual"], text=True).replace("\\-", "-")
+    explained = dict(re.findall(r"\.TP\n\.B (.+)\n(.+)", page.partition(".SH FINDINGS")[2]))
+    assert list(explained) == list(findings())
+    assert explained["grafted"] == "a WAL has entries of one history appended to those of another"
+    assert explained["learner"] == "<member> is still a learner"
+    # Such a message leaves its subject to a value, so its type needs a `meaning`.
+    assert [code for code, text in explained.items() if text.startswith("<problem>")] == []
+    assert [code for code, text in explained.items() if len(re.sub(r"<\w+>", "", text).split()) < 3] == []
 
 
 def test_the_help_shows_examples(capsys: pytest.CaptureFixture[str]) -> None:

@@ -22,13 +22,21 @@ BAD_FILE = FindingType(
     "{node}: {path} {problem}",
     then_again(N_("restore the matching file from a backup, or reissue the certificate and key")),
     check="certificates",
+    meaning=N_("a certificate or key that etcd needs is missing or unusable"),
 )
 
 NO_CERTIFICATES = BAD_FILE.with_wording(N_("{node} lacks the certificates that etcd needs: {paths}"), waits=True)
 
 _TO_BE_COPIED = BAD_FILE.with_wording(NO_CERTIFICATES.message, N_("`{recover}` copies them from {donor}"))
 
-KEY_MISMATCH = FindingType("certificate-key", Severity.ERROR, BAD_FILE.message, BAD_FILE.advice, check="certificates")
+KEY_MISMATCH = FindingType(
+    "certificate-key",
+    Severity.ERROR,
+    BAD_FILE.message,
+    BAD_FILE.advice,
+    check="certificates",
+    meaning=N_("a private key does not match its certificate"),
+)
 
 
 def tls_file_findings(survey: Survey, node: NodeFacts) -> tuple[Finding, ...]:
@@ -185,10 +193,21 @@ SOON = 30 * 86400.0
 """How long before its expiry a certificate gets a warning, in seconds."""
 
 
-HIDDEN = FindingType("certificate-hidden", Severity.INFO, "{certificate}: {problem}", check="certificates")
+HIDDEN = FindingType(
+    "certificate-hidden",
+    Severity.INFO,
+    "{certificate}: {problem}",
+    check="certificates",
+    meaning=N_("the login user may not read a certificate"),
+)
 
 UNREADABLE = FindingType(
-    "certificate-unread", Severity.WARNING, "{certificate}: {problem}", check="certificates", degrades=False
+    "certificate-unread",
+    Severity.WARNING,
+    "{certificate}: {problem}",
+    check="certificates",
+    degrades=False,
+    meaning=N_("a certificate could not be read or parsed"),
 )
 
 EXPIRES_SOON = FindingType(

@@ -23,7 +23,9 @@ from fleetrecover.language import N_, Rerun, _, join_text
 from fleetrecover.next_steps import NextStep
 from fleetrecover.survivor.evidence import OTHER_CONTENT, best_known_members, build_survivor_candidates
 
-NOT_THE_KEPT_CONTENT = FindingType(OTHER_CONTENT, Severity.INFO, "{problem}")
+NOT_THE_KEPT_CONTENT = FindingType(
+    OTHER_CONTENT, Severity.INFO, "{problem}", meaning=N_("a member may not have the content that is kept")
+)
 
 _NO_QUORUM_AGREES = CONTENTS_DIFFER.with_wording(
     N_("etcd has found a data inconsistency, and no quorum is shown to have the same content: {results}")

@@ -15,7 +15,13 @@ from fleetrecover.facts import DataCheck, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, Rerun, _
 from fleetrecover.language.message import Message, join_text
 
-DATA_DAMAGED = FindingType("data-damaged", Severity.ERROR, "{node}'s {damage}", needs_repair=True)
+DATA_DAMAGED = FindingType(
+    "data-damaged",
+    Severity.ERROR,
+    "{node}'s {damage}",
+    needs_repair=True,
+    meaning=N_("a member's database or WAL is damaged"),
+)
 DATA_DAMAGED_WITH_PANIC = DATA_DAMAGED.with_wording(N_("{node}'s {damage} (etcd: {panic})"))
 BASE_REJECTED = FindingType("base-rejected", Severity.INFO, N_("{node} cannot be rebuilt from {reason}"))
 DATA_UNCHECKED = FindingType(
@@ -46,6 +52,7 @@ CONTENTS_DIFFER = FindingType(
     Severity.ERROR,
     N_("the alarm CORRUPT is raised, and no quorum has the same content: {hashes}"),
     N_("choose the member whose content to keep, and run `{choose}`. The others are backed up and replaced"),
+    meaning=N_("the members' keys or values differ"),
 )
 _OWN_WRITES = CONTENTS_DIFFER.with_wording(N_("the members' contents differ: {detail}"), "")
 

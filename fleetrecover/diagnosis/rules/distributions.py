@@ -88,7 +88,14 @@ def _describe_why_binaries_unusable(survey: Survey, node: NodeFacts, wanted: tup
     return ""
 
 
-_NO_ETCD = FindingType("server-without-etcd", Severity.INFO, "{fact}", degrades=False, always_shown=True)
+_NO_ETCD = FindingType(
+    "server-without-etcd",
+    Severity.INFO,
+    "{fact}",
+    degrades=False,
+    always_shown=True,
+    meaning=N_("a k3s or RKE2 server does not run etcd"),
+)
 _MEMBER_ON_SQLITE = _NO_ETCD.with_wording(
     N_("{node} has started on SQLite, but may have had etcd. Objects written to SQLite are not carried back to etcd"),
     severity=Severity.WARNING,

@@ -374,7 +374,7 @@ def ahead_of_cluster_finding(survey: Survey, nodes_ahead: Sequence[NodeFacts], s
     return with_conflict_sides(found, (live, other))
 
 
-DIVERGED = FindingType("contradiction", Severity.ERROR, "{problem}")
+DIVERGED = FindingType("contradiction", Severity.ERROR, "{problem}", meaning=N_("the members' WALs have diverged"))
 
 
 def diverged_histories_finding(survey: Survey, sides: Sequence[History], reason: str = "") -> Finding:

@@ -75,15 +75,23 @@ def _explains_lack_of_access(survey: Survey, lack: Finding, other: Finding) -> b
 
 _lack_of_access = partial(FindingType, lacks_access=True, symptom_of=_explains_lack_of_access)
 
-CONNECTION_ERRORS = (
-    *(
-        _lack_of_access(kind, Severity.ERROR, "{problem}", check="login", degrades=False)
-        for kind in ("unreachable", "not-ready", "login", "host-key", "sudo")
-    ),
-    *(
-        _lack_of_access(kind, Severity.ERROR, "{problem}", check="login")
-        for kind in ("remote", "command", "unknown", "too-much", "answer")
-    ),
+_LOGIN_ERRORS = {
+    "unreachable": N_("no SSH connection to a host could be made"),
+    "not-ready": N_("a host responds, but no command could be started there"),
+    "login": N_("a host has refused the SSH login"),
+    "host-key": N_("a host key is unknown, changed or revoked"),
+    "sudo": N_("sudo has refused the login user, or hangs"),
+}
+_COMMAND_ERRORS = {
+    "remote": N_("the communication with a host has failed"),
+    "command": N_("a command on a host has failed"),
+    "unknown": N_("a command timed out or lost its connection, and may have run"),
+    "too-much": N_("a command's output exceeded the limit on its size or time"),
+    "answer": N_("a command's output could not be parsed"),
+}
+CONNECTION_ERRORS = tuple(
+    _lack_of_access(kind, Severity.ERROR, "{problem}", check="login", degrades=kind in _COMMAND_ERRORS, meaning=meaning)
+    for kind, meaning in (_LOGIN_ERRORS | _COMMAND_ERRORS).items()
 )
 """One type for each `RemoteError.kind`. Each registers its code for `finding_type_of`. The text comes from the error."""
 
@@ -493,7 +501,9 @@ def _severity_by_health(node: NodeFacts) -> Severity:
     return Severity.INFO if node.is_healthy else Severity.ERROR
 
 
-DATA_UNREADABLE = FindingType(FORBIDDEN, Severity.ERROR, "{node}: {problem}", check="login")
+DATA_UNREADABLE = FindingType(
+    FORBIDDEN, Severity.ERROR, "{node}: {problem}", check="login", meaning=N_("the login user may not read etcd's data")
+)
 
 DATA_UNWRITABLE = FindingType(
     UNWRITABLE,

@@ -53,7 +53,9 @@ _MAY_BE_A_STRANGER = (*_NOT_ABOUT_LOGIN, "host-key", "login")
 """Kinds of problems that do not show that the machine which has answered is the host."""
 _SEE_SURVEY = _("`{survey}` shows what was tried")
 
-UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
+UNACCOUNTED = FindingType(
+    "unaccounted", Severity.ERROR, "{problem}", meaning=N_("a voter cannot be checked, and may still be running")
+)
 """A voter may still be running where we cannot see it. Its text is assembled from the causes."""
 
 
@@ -328,7 +330,12 @@ def _replaces_lack_of_survivor(survey: Survey, lack: Finding, other: Finding) ->
 
 
 NO_SURVIVOR = FindingType(
-    "no-survivor", Severity.ERROR, "{problem}", lacks_survivor=True, symptom_of=_replaces_lack_of_survivor
+    "no-survivor",
+    Severity.ERROR,
+    "{problem}",
+    lacks_survivor=True,
+    symptom_of=_replaces_lack_of_survivor,
+    meaning=N_("there is no member whose data a recovery can use"),
 )
 
 SURVIVOR_UNREACHABLE = NO_SURVIVOR.with_wording(

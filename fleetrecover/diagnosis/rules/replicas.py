@@ -355,7 +355,9 @@ _NO_EVIDENCE = N_("{problem}; it is not counted as evidence")
 
 _BACKED_UP = N_("{problem}; its data is backed up when the node rejoins")
 
-WAL_LOST_DATA = FindingType(LOG_LOST, Severity.WARNING, _NOT_USED)
+WAL_LOST_DATA = FindingType(
+    LOG_LOST, Severity.WARNING, _NOT_USED, meaning=N_("a member's database is ahead of its WAL")
+)
 
 NO_DATABASE = FindingType(
     "no-database",
@@ -364,6 +366,7 @@ NO_DATABASE = FindingType(
     N_("keep its disk: its WAL may hold writes that no other member has"),
     always_shown=True,
     is_caution=True,
+    meaning=N_("a member has a WAL, but no usable database"),
 )
 
 ROLLED_BACK = FindingType(
@@ -371,10 +374,14 @@ ROLLED_BACK = FindingType(
     Severity.WARNING,
     _NO_EVIDENCE,
     N_("find out whether the disk was restored from a backup or an image"),
+    meaning=N_("a disk has gone back to an older state"),
 )
 
 UNPROVEN = FindingType(
-    "unproven", Severity.WARNING, N_("{problem}; it is not counted as evidence, nor started with the others")
+    "unproven",
+    Severity.WARNING,
+    N_("{problem}; it is not counted as evidence, nor started with the others"),
+    meaning=N_("a member may have been wiped or rolled back"),
 )
 
 GRAFTED = FindingType(
@@ -384,10 +391,15 @@ GRAFTED = FindingType(
         "{problem}; it is not counted as evidence, nor started with the others: applying it would give different data "
         "than the other members have"
     ),
+    meaning=N_("a WAL has entries of one history appended to those of another"),
 )
 
 DUPLICATE_MEMBER = FindingType(
-    "same-member", Severity.WARNING, _NO_EVIDENCE, N_("check which of the two hosts the member belongs to")
+    "same-member",
+    Severity.WARNING,
+    _NO_EVIDENCE,
+    N_("check which of the two hosts the member belongs to"),
+    meaning=N_("two hosts have the data of the same member"),
 )
 
 REBOOTSTRAPPED = FindingType(
@@ -397,13 +409,20 @@ REBOOTSTRAPPED = FindingType(
         "{problem}; it is not counted as evidence, nor started with the others; its data is backed up when the node "
         "rejoins"
     ),
+    meaning=N_("a member seems to have been wiped and restarted under its old ID"),
 )
 
-LEARNER_WAL = FindingType("learner-log", Severity.INFO, _NO_EVIDENCE)
+LEARNER_WAL = FindingType(
+    "learner-log", Severity.INFO, _NO_EVIDENCE, meaning=N_("a learner's WAL does not count towards a quorum")
+)
 
-REMOVED_MEMBER = FindingType("removed-member", Severity.INFO, _BACKED_UP)
+REMOVED_MEMBER = FindingType(
+    "removed-member", Severity.INFO, _BACKED_UP, meaning=N_("a host has the data of a member that was removed")
+)
 
-OLDER_MEMBERSHIP = FindingType("older-membership", Severity.INFO, _BACKED_UP)
+OLDER_MEMBERSHIP = FindingType(
+    "older-membership", Severity.INFO, _BACKED_UP, meaning=N_("a host has the data of a member that is not a voter")
+)
 
 POSSIBLE_LOSS = FindingType(
     "may-be-missing",
@@ -411,6 +430,7 @@ POSSIBLE_LOSS = FindingType(
     "{problem}",
     N_("if a missing member's disk still exists, bring it back before you recover; otherwise continue"),
     is_data_loss=True,
+    meaning=N_("the survivor may lack acknowledged writes"),
 )
 
 

@@ -160,6 +160,7 @@ BACKUPS_REMAIN = FindingType(
     N_("{runs} {what} on {names}"),
     N_("once the cluster is healthy and you no longer need the backups: `{clean}`"),
     degrades=False,
+    meaning=N_("the backups of a closed run are still on the nodes"),
 )
 
 

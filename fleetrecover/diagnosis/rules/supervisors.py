@@ -45,6 +45,7 @@ MANAGED_BY = {
             "`recover` keeps it from starting during a recovery, then releases it and starts it again if it was running"
         ),
         check="managers",
+        meaning=N_("etcd's container is started or managed by the supervisor that this code names"),
     )
     for code in MANAGERS
 }

@@ -15,7 +15,13 @@ from fleetrecover.runtime import manual, runtime_name_of
 from fleetrecover.shell.node_programs import PROGRAMS, Need
 
 HOST_LACKS_PROGRAM = FindingType(
-    MissingProgram.kind, Severity.ERROR, "{problem}", check="programs", degrades=False, lacks_access=True
+    MissingProgram.kind,
+    Severity.ERROR,
+    "{problem}",
+    check="programs",
+    degrades=False,
+    lacks_access=True,
+    meaning=N_("a host lacks a program that fleetrecover uses"),
 )
 """The survey itself needs the program, so nothing is known of the host. The text comes from the error."""
 

@@ -150,6 +150,12 @@ def _leftover_v2_data_findings(survey: Survey, version: tuple[int, ...]) -> Iter
         )
 
 
+_STALE_MEANINGS = {
+    GHOST: N_("the database still lists a removed member, which etcd 3.6 would bring back"),
+    LEARNER: N_("the database lists a voter as a learner, which can keep etcd 3.6 from starting"),
+    MISSING: N_("the database lacks a member, which etcd 3.6 would not know"),
+    MOVED: N_("the database has an old peer URL, which etcd 3.6 would use"),
+}
 STALE_MEMBERSHIP = {
     kind.code: FindingType(
         kind.code,
@@ -160,6 +166,7 @@ STALE_MEMBERSHIP = {
         ),
         check="upgrade",
         waits=True,
+        meaning=_STALE_MEANINGS[kind.code],
     )
     for kind in KINDS
 }
@@ -276,6 +283,7 @@ UNSUPPORTED_VERSION = FindingType(
     N_("{supported}, but {hosts}"),
     N_("upgrade etcd while it has a quorum, or {by_hand}"),
     forbids=("reset", "repair"),
+    meaning=N_("fleetrecover does not support this version of etcd"),
 )
 
 VERSION_TOO_NEW = UNSUPPORTED_VERSION.with_wording(
