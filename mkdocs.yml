@@ -67,5 +67,4 @@ nav:
       - Commands: reference/commands/index.md
       - Exit codes and errors: reference/exit-codes/index.md
       - Findings: reference/findings/index.md
-      - limits.md
       - schema/README.md

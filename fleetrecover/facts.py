@@ -418,7 +418,7 @@ class KeptData:
 
 @dataclass(frozen=True)
 class RunDir:
-    """One run's directory on a node, and which of its parts exist. See docs/design.md."""
+    """One run's directory on a node, and which of its parts exist. See docs/formats.md."""
 
     run: str
     path: str

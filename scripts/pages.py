@@ -32,7 +32,7 @@ from fleetrecover.next_steps import NextStep  # noqa: E402
 PACKAGE = ROOT / "fleetrecover"
 LANGUAGES: dict[str, Callable[[str], str]] = {"": str, ".zh": load_chinese_translator().translate}
 """The translation function for each page suffix."""
-FOR_DEVELOPERS = ("design.md", "test-suite.md")
+FOR_DEVELOPERS = ("design.md", "formats.md", "test-suite.md")
 """The pages of docs/ that the site leaves out."""
 EXAMPLE = "hosts.example.toml"
 

@@ -1,19 +1,44 @@
-"""Every wait has one home and a reason, and docs/limits.md is current."""
+"""Every wait has one home and a reason."""
 
 import ast
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
+from types import ModuleType
 
 import pytest
 
 from fleetrecover import bounds, limits
 from fleetrecover.shell import seed, snapshots
 from fleetrecover.shell.paths import RunPaths
-from tests.limits import page, rows
 
 ROOT = Path(__file__).parents[1]
 WAITS = {"timeout", "interval", "start_limit", "pause"}
 SLEEPS = {"sleep", "wait", "join", "settimeout"}
+
+
+@dataclass(frozen=True)
+class Row:
+    """One limit: its name and its reason."""
+
+    name: str
+    reason: str
+
+
+def rows(module: ModuleType) -> Iterator[Row]:
+    """The limits of a module, which begin at its first comment `# --- title ---`."""
+    source = Path(str(module.__file__)).read_text()
+    body = ast.parse(source[source.index("\n# --- ") :]).body
+    for node, following in zip(body, [*body[1:], None], strict=True):
+        if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Name):
+            yield Row(node.targets[0].id, docstring(following))
+
+
+def docstring(node: ast.stmt | None) -> str:
+    """The text right below a constant, on one line."""
+    if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+        return " ".join(str(node.value.value).split())
+    return ""
 
 
 def numbers(path: Path) -> Iterator[str]:
@@ -40,12 +65,8 @@ def numbers(path: Path) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("module", [limits, bounds], ids=lambda module: str(module.__name__))
-def test_every_limit_has_a_reason(module: object) -> None:
-    assert [row.name for row in rows(module) if not row.reason] == []  # type: ignore[arg-type]
-
-
-def test_the_limits_page_matches_the_code() -> None:
-    assert (ROOT / "docs/limits.md").read_text() == page(), "python -m tests.limits >docs/limits.md"
+def test_every_limit_has_a_reason(module: ModuleType) -> None:
+    assert [row.name for row in rows(module) if not row.reason] == []
 
 
 @pytest.mark.long

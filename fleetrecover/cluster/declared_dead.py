@@ -175,7 +175,7 @@ def is_member_alive(contact: Contact, sighting: Sighting | None) -> bool:
 
     Only a member that is not alive may be declared dead. The workstation's view can be wrong both ways: a tunnel
     accepts a connection for a host that is gone, and a firewall hides a host whose etcd still serves. So the reachable
-    nodes try the member's address too. docs/design.md has the table.
+    nodes try the member's address too.
     """
     # A node that is cut off finds every address silent, so it cannot overrule an answer.
     if contact is Contact.ANSWER:

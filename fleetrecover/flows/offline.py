@@ -1,7 +1,7 @@
 """Save a survey to a file, with every input of `diagnose` and `plan`, so that it can be reviewed elsewhere.
 
 The file also has the two things that a diagnosis may fetch later: the content hashes of healthy members, and the
-snapshots. docs/design.md describes the format. `schema` is incremented whenever an older reader would misread the
+snapshots. docs/formats.md describes the format. `schema` is incremented whenever an older reader would misread the
 file.
 """
 

@@ -1,4 +1,4 @@
-"""Decide whether an etcd belongs to the cluster in the inventory. docs/design.md has the table.
+"""Decide whether an etcd belongs to the cluster in the inventory.
 
 A host may run other etcds, and another machine may have taken a member's address. Only an etcd that belongs is ever
 changed. A run's label, a backup's name, a process called `etcd`, an open port and a TLS error show nothing by themselves.

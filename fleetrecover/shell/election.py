@@ -2,7 +2,7 @@
 
 After a start, etcd waits up to ten heartbeats longer than it needs to hear from a leader: 1 to 5 s with RKE's timeouts,
 and up to 10 s with only two members. That time is wasted if there is known to be no leader. This is only an
-optimization: a member that misses the message, or gets it too early, campaigns by itself. See docs/design.md.
+optimization: a member that misses the message, or gets it too early, campaigns by itself.
 """
 
 from dataclasses import dataclass

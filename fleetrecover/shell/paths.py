@@ -1,4 +1,4 @@
-"""The paths of a run's files on a node. See docs/design.md."""
+"""The paths of a run's files on a node. See docs/formats.md."""
 
 import posixpath
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""Find the last snapshot from before a wipe, also if the cluster has passed its revision since."""
+"""Find the last snapshot from before a wipe, also if the cluster has passed its revision since.
+
+A wipe is missed if the cluster passes and compacts its old revision between two snapshots.
+"""
 
 from collections.abc import Callable, Collection, Sequence
 from itertools import pairwise

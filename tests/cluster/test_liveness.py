@@ -1,4 +1,4 @@
-"""The table in docs/design.md."""
+"""Whether a member counts as alive, by what the workstation and the nodes observe."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Each row of the table that says whether a member is alive (docs/design.md), on real hosts."""
+"""Each case of `is_member_alive`, on real hosts."""
 
 import re
 import shlex

@@ -1,4 +1,4 @@
-"""The table in docs/design.md: whether an etcd is the cluster's."""
+"""Whether an etcd is the cluster's."""
 
 import pytest
 

@@ -118,6 +118,7 @@ def test_every_link_leads_to_a_page_in_a_checkout_and_in_the_site(pages: Path) -
 def test_the_site_has_no_page_for_developers(pages: Path) -> None:
     assert {path.name for path in (ROOT / "docs").glob("*.md")} - {path.name for path in pages.glob("*.md")} == {
         "design.md",
+        "formats.md",
         "test-suite.md",
     }
 
@@ -255,6 +256,12 @@ def test_the_site_is_built_without_a_warning_and_loads_nothing_from_elsewhere() 
     menu = re.findall(r'class="md-ellipsis">\s*([^<]+?)\s*<', home)
     assert {"Commands", "Exit codes and errors", "Findings"} <= set(menu)
     check_in_a_browser(ROOT / "site")
+
+
+def test_every_module_that_the_design_names_exists() -> None:
+    named = set(re.findall(r"`([\w/]+\.py)`", (ROOT / "docs/design.md").read_text()))
+    assert len(named) > 30
+    assert [name for name in named if not (ROOT / "fleetrecover" / name).exists()] == []
 
 
 def test_the_route_in_the_design_names_functions_that_exist() -> None:

@@ -1,4 +1,4 @@
-"""`prune` keeps what any of three orders keeps, and the last snapshot from before a wipe."""
+"""`prune` keeps what any of four orders keeps, and the last snapshot from before a wipe."""
 
 from dataclasses import replace
 from datetime import UTC, datetime
