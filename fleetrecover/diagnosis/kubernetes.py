@@ -1,6 +1,6 @@
 """Judge the Kubernetes API servers that use this etcd cluster."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 
 from fleetrecover.cluster.members import LOOPBACK, addresses_of, host_of_url, port_of_url
@@ -89,6 +89,7 @@ class KubernetesHealth:
     _: KW_ONLY
     delayed: Mapping[str, Delayed] = field(default_factory=dict)  # by host, where a component waits
     failed_kubelets: tuple[str, ...] = ()  # their hosts
+    down_servers: tuple[Finding, ...] = ()  # about the API servers that are known not to be ready
     spared_kubelets: Mapping[str, str] = field(default_factory=dict)  # why a run did not restart each
 
     @property
@@ -98,10 +99,10 @@ class KubernetesHealth:
         return join_paragraphs([*hints, *self.spared_kubelets.values()])
 
 
-def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool = False) -> KubernetesHealth:
+def check_api_servers(survey: Survey, plane: ControlPlane, *, pending: Collection[str] = ()) -> KubernetesHealth:
     """Judge the API servers of an available cluster, and the kubelets that run them or etcd.
 
-    With `just_recovered` an API server that is not ready is reported as unknown, because it needs time to reconnect.
+    An API server on a `pending` host has not had the time to reconnect, so it is unknown if it is not ready.
     """
     # A failed kubelet is why its API server is down, and only its finding has advice that helps.
     servers = {
@@ -109,7 +110,7 @@ def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bo
         for host, each in plane.servers.items()
         if each.ready is not False or host not in plane.failed_kubelets
     }
-    health = _check_servers(survey, replace(plane, servers=servers), just_recovered=just_recovered)
+    health = _check_servers(survey, replace(plane, servers=servers), pending)
     failed = [_failed_kubelet_finding(survey, host, error) for host, error in plane.failed_kubelets.items()]
     if not failed:
         return health
@@ -129,7 +130,7 @@ def _failed_kubelet_finding(survey: Survey, host: str, error: str) -> Finding:
     )
 
 
-def _check_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool) -> KubernetesHealth:
+def _check_servers(survey: Survey, plane: ControlPlane, pending: Collection[str]) -> KubernetesHealth:
     members = next(([m for m in node.members if not m.is_learner] for node in survey.healthy_nodes if node.members), [])
     servers = {name: each for name, each in plane.servers.items() if _may_use_this_cluster(survey, name, each, members)}
     if not servers or not members:
@@ -150,7 +151,8 @@ def _check_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool)
     ]
     unlisted = [name for name, each in servers.items() if each.list_version is None or plane.revision is None]
     flagless = [name for name, each in servers.items() if not each.etcd_servers]
-    waiting, down = (down, []) if just_recovered else ([], down)
+    waiting = [each for each in down if each.node in pending]
+    down = [each for each in down if each.node not in pending]
     is_pending = any(each.starting and each.ready is None for each in servers.values())
     is_pending = is_pending or any(not servers[each.node or ""].has_lost_etcd for each in waiting)
     later = [_("run `{verify}` in a minute")] if is_pending else []
@@ -180,11 +182,14 @@ def _check_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool)
         hint = _("`{undelete}` ends the pause", undelete=_parse_undelete(servers[paused[0].node or ""]))
         checks = (replace(_build_check_result(_("controllers paused"), paused, (), ""), hint=hint), *checks)
     delayed = {name: each.delayed for name, each in servers.items() if each.delayed.names}
-    return KubernetesHealth(checks, (*paused, *ahead, *stale, *down, *unknown), delayed=delayed)
+    return KubernetesHealth(
+        checks, (*paused, *ahead, *stale, *down, *unknown), delayed=delayed, down_servers=tuple(down)
+    )
 
 
 def _not_ready_finding(survey: Survey, host: str, server: ApiServer) -> Finding:
-    if "kube-apiserver" in server.delayed.names:
+    # A kubelet whose certificate has expired would not come back from its restart.
+    if "kube-apiserver" in server.delayed.names and not survey.node(host).kubeadm_certificates:
         return _DELAYED.build_finding(host, start=_start_command(survey, host, server.delayed))
     return NOT_READY.build_finding(host, reason=server.reason)
 

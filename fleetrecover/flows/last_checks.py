@@ -14,7 +14,7 @@ from fleetrecover.flows.session import Environment
 from fleetrecover.language import _, format_text
 from fleetrecover.remote import probe_hosts
 from fleetrecover.shell.kubelet import PodContainers, list_pod_containers
-from fleetrecover.shell.kubernetes import API_SERVER, ApiServer, ControlPlane
+from fleetrecover.shell.kubernetes import API_SERVER, ApiServer, ControlPlane, Delayed
 from fleetrecover.snapshots.schedule import OUTDATED, hosts_without_schedule, query_schedule_statuses
 from fleetrecover.survey.kubernetes import (
     poll_api_servers,
@@ -45,25 +45,33 @@ def await_and_check_kubernetes(
     env: Environment, last_survey: Survey, kubelets: KubeletRestarts, *, starter: Starter | None = None
 ) -> KubernetesHealth:
     """Wait for the API servers that are starting, and judge all of them. A signal can end the wait alone."""
+    distributions = {node.name for node in last_survey.nodes if k3s_or_rke2_server_of(last_survey, node) is not None}
     seen = {
         node.name: ApiServer(reason=_("the wait for it was interrupted"))
         for node in last_survey.healthy_nodes
-        if node.api_server or k3s_or_rke2_server_of(last_survey, node) is not None
+        if node.api_server or node.name in distributions
     }
-    in_time, plane = True, ControlPlane(seen)
+    plane = ControlPlane(seen)
+    overdue: set[str] = set()  # stays empty if the wait is interrupted
 
     def await_control_plane() -> None:
-        nonlocal in_time, plane
-        are_servers_ready = wait_for_servers_ready(last_survey, env.transport, env.sleep, env.clock)
+        nonlocal plane
+        late = wait_for_servers_ready(last_survey, env.transport, env.sleep, env.clock)
         _await_api_servers(env, last_survey, starter, seen)
         delayed = [name for name in kubelets.spared if name in seen and API_SERVER in seen[name].delayed.by_kubelet]
         if delayed:
             _await_back_off(env, last_survey, delayed)
             _await_api_servers(env, last_survey, None, seen)
-        in_time, plane = are_servers_ready, query_control_plane(last_survey, env.transport)
+        plane = query_control_plane(last_survey, env.transport)
+        overdue.update(late, (name for name in seen.keys() - distributions if not seen[name].ready))
 
     wait_unless_interrupted(await_control_plane)
-    health = check_api_servers(last_survey, plane, just_recovered=in_time)
+    # The line that ends a delay would restart a kubelet that the run has spared for a reason.
+    servers = {
+        name: replace(each, delayed=Delayed()) if name in kubelets.spared else each
+        for name, each in plane.servers.items()
+    }
+    health = check_api_servers(last_survey, replace(plane, servers=servers), pending=servers.keys() - overdue)
     spared = {host: advice for host, advice in kubelets.spared.items() if host not in health.failed_kubelets}
     return replace(health, spared_kubelets=spared)
 

@@ -81,6 +81,7 @@ class RecoveryReport(RunResult):
     revision: RevisionChange | None = None
     loss_window: LossWindow | None = None
     cause_remains: bool = False  # `next_steps` name a cause that will stop etcd again
+    kubernetes_fault: str = ""  # an API server that is down, if etcd itself is healthy
     dead: tuple[str, ...] = ()  # the hosts that were declared dead
     outside: tuple[str, ...] = ()  # the voters that have no host in the inventory
     unreachable: tuple[str, ...] = ()  # the other hosts in `left_out` that did not respond

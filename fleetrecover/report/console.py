@@ -399,6 +399,8 @@ def _describe_recovery_result(report: RecoveryReport) -> str:
             shortfall=format_member_shortfall(report.hosts - len(report.missing), len(report.missing)),
         )
     members, total = report.hosts - len({*report.missing, *report.unhealthy}), report.hosts + len(report.outside)
+    if report.kubernetes_fault:
+        return _("etcd is recovered, but {fault}.", fault=report.kubernetes_fault)
     if report.cause_remains:
         return _("{members} of {hosts} members are available, but the cause may remain.", members=members, hosts=total)
     failed = [name for name in report.missing if any(each.node == name and not each.ok for each in report.outcomes)]

@@ -319,6 +319,8 @@ def print_restore_result(out: Console, report: RestoreReport, *, verbose: bool =
         hosts=members + len(report.plan.left_out),
         revision=report.etcd_verification.revision,
     )
+    if report.kubernetes.down_servers and not report.lacks_members:
+        result = _("etcd is restored, but {fault}.", fault=report.kubernetes.down_servers[0].message)
 
     def print_details(to: Console, __: Cut) -> None:
         print_verification(to, report.verification, verbose=verbose, dead=report.plan.dead)

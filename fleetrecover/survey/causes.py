@@ -1,15 +1,14 @@
 """Read what keeps a host's etcd from running, and whether there is fuller data beside its data directory."""
 
-import re
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import cache
 from typing import Any
 
 from fleetrecover.cluster.histories import is_database_ahead_of_cluster, is_database_of_hosts, may_have_started_empty
 from fleetrecover.cluster.instances import own_container_in_fleet
-from fleetrecover.cluster.members import host_of_url, port_of_url
 from fleetrecover.cluster.replica import EMPTY_REVISION
 from fleetrecover.cluster.versions import data_version_of_node, image_version
 from fleetrecover.etcd.bbolt import DbFacts
@@ -27,10 +26,10 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import ENGINE_UNITS, runtime_name_of, runtime_of
 from fleetrecover.shell import causes, evidence, probes
 from fleetrecover.shell.base import Probe
-from fleetrecover.shell.causes import probe_address_unreachable
 from fleetrecover.shell.kubelet import read_kubelet_change
 from fleetrecover.shell.paths import DEFAULT_DATA
 from fleetrecover.shell.pod_scripts import DOCKER
+from fleetrecover.survey.lost_addresses import collect_lost_addresses, may_need_local_addresses
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.util.timestamps import parse_iso_timestamp
@@ -43,7 +42,6 @@ _CRASHES_WITHIN = 20.0
 _MOST_DATABASES = 8
 _LAST_LINES = 20
 _ADMIN_CONFIG = f"{causes.KUBEADM_DIRECTORY}admin.conf"
-_FIXED_ADDRESS = re.compile(r"(?!127\.|0\.)\d+\.\d+\.\d+\.\d+")
 
 
 def cause_probes_to_prefetch(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
@@ -52,7 +50,7 @@ def cause_probes_to_prefetch(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any],
     likely: list[Probe[Any]] = list(_platform_probes(fleet, node).values())
     if own is None:
         return tuple(likely)
-    if _fixed_listen_addresses(own) or _unconfirmed_peer_addresses(node, own) or _binds_peer_address(own):
+    if may_need_local_addresses(node, own):
         likely.append(evidence.read_local_addresses())
     if _has_failed(own):
         likely.append(_error_log_probe(fleet, node, own))
@@ -70,15 +68,10 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
         return node
     if own.state == "running" and not node.is_healthy:
         node = replace(node, runs_with_old_ca=_runs_with_old_ca(fleet, reader, node, own))
-    if not node.is_healthy:
-        node = replace(node, lost_peer_addresses=_find_lost_peer_addresses(reader, node, own))
-        if _binds_peer_address(own) or node.lost_peer_addresses:
-            node = replace(node, addresses=tuple(sorted(_read_or_none(reader, evidence.read_local_addresses()) or ())))
+    local = cache(lambda: reader.read_or_none(evidence.read_local_addresses()) or frozenset())
+    node = collect_lost_addresses(reader, node, own, local)
     if node.status is not None:
         return _collect_fuller_databases(fleet, reader, node) if may_have_started_empty(node) else node
-    if (wanted := _fixed_listen_addresses(own)) and (present := _read_or_none(reader, evidence.read_local_addresses())):
-        lost, held = sorted(wanted - present), sorted(wanted & present)
-        node = replace(node, lost_addresses=tuple(lost), listen_addresses=tuple(held))
     if own.server is not None and own.state == "starting":
         node = replace(node, launcher=_read_rke2_kubelet_failure(fleet, reader, node, own, own.server))
     waits = node.status_problem is not None and node.status_problem.kind == AWAITS_QUORUM
@@ -97,7 +90,7 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
 
 def _read_error_log(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> str:
     """Return the end of etcd's log, without the secrets of its definition."""
-    text = _read_or_none(reader, _error_log_probe(fleet, node, own)) or ""
+    text = reader.read_or_none(_error_log_probe(fleet, node, own)) or ""
     for secret in runtime_of(fleet, node.host).secrets(own.spec) if own.spec is not None else ():
         text = text.replace(secret, "***")
     return text
@@ -113,18 +106,18 @@ def _collect_version_mismatch(fleet: Fleet, reader: NodeReader, node: NodeFacts,
         earlier = find_fatal_error(_read_error_log(fleet, reader, node, own), restarted=True)
         node = replace(node, last_error=earlier if is_downgrade_error(earlier) else "")
     listing = runtime_of(fleet, node.host).etcd_images()
-    return node if listing is None else replace(node, etcd_images=_read_or_none(reader, listing) or ())
+    return node if listing is None else replace(node, etcd_images=reader.read_or_none(listing) or ())
 
 
 def _read_rke2_kubelet_failure(
     fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container, server: Server
 ) -> Launcher | None:
     """Return why RKE2 starts no etcd, if its last lines report that the kubelet exits. Its etcd is a static pod."""
-    records = parse_last_records(_read_or_none(reader, _error_log_probe(fleet, node, own)) or "", _LAST_LINES)
+    records = parse_last_records(reader.read_or_none(_error_log_probe(fleet, node, own)) or "", _LAST_LINES)
     exits = [record.text for record in records if "Kubelet exited" in record.text]
     if not exits:
         return None
-    error = _read_or_none(reader, causes.read_rke2_kubelet_error(server.directory)) or exits[-1].partition("msg=")[
+    error = reader.read_or_none(causes.read_rke2_kubelet_error(server.directory)) or exits[-1].partition("msg=")[
         2
     ].strip('"')
     return Launcher("kubelet", "running", error)  # not "failing": RKE2 starts it again as soon as the cause is gone
@@ -136,13 +129,9 @@ def _runs_with_old_ca(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Co
     The file's time alone is no evidence: a chmod changes it too, and RKE runs one each time.
     """
     changed = _ca_changed_probe(fleet, node, own)
-    if changed is None or not _read_or_none(reader, changed):
+    if changed is None or not reader.read_or_none(changed):
         return False
-    return has_tls_trust_error(_read_or_none(reader, _error_log_probe(fleet, node, own)) or "")
-
-
-def _read_or_none[T](reader: NodeReader, probe: Probe[T]) -> T | None:
-    return reader.try_parse(probe, reader.run_batch([probe])[0])[0]
+    return has_tls_trust_error(reader.read_or_none(_error_log_probe(fleet, node, own)) or "")
 
 
 def _platform_probes(fleet: Fleet, node: NodeFacts) -> dict[str, Probe[Any]]:
@@ -166,7 +155,7 @@ def _platform_probes(fleet: Fleet, node: NodeFacts) -> dict[str, Probe[Any]]:
 
 
 def _collect_platform_state(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
-    found = {subject: _read_or_none(reader, probe) for subject, probe in _platform_probes(fleet, node).items()}
+    found = {subject: reader.read_or_none(probe) for subject, probe in _platform_probes(fleet, node).items()}
     node = replace(
         node, launcher=found.get("launcher"), pod_setup=found.get("setup"), kubelet_change=found.get("change") or ""
     )
@@ -206,39 +195,6 @@ def _has_failed(own: Container) -> bool:
     return own.state == "restarting" or (not own.is_running and own.exit_code not in _STOPPED)
 
 
-def _fixed_listen_addresses(own: Container) -> frozenset[str]:
-    """Return the host's addresses that etcd binds."""
-    if own.config is None or own.network != "host":
-        return frozenset()
-    hosts = map(host_of_url, (*own.config.listen_peer_urls, *own.config.listen_client_urls))
-    return frozenset(filter(_FIXED_ADDRESS.fullmatch, hosts))
-
-
-def _binds_peer_address(own: Container) -> bool:
-    """Return whether etcd listens for its peers on a fixed address of the host, and so not on the others."""
-    urls = own.config.listen_peer_urls if own.config is not None and own.network == "host" else ()
-    return any(_FIXED_ADDRESS.fullmatch(host_of_url(url)) for url in urls)
-
-
-def _unconfirmed_peer_addresses(node: NodeFacts, own: Container) -> dict[str, int]:
-    """Return the peer addresses and ports that etcd does not bind, and at which we have not just reached the host."""
-    if own.network != "host":
-        return {}
-    proven = {node.host.address, *_fixed_listen_addresses(own)}
-    ports = {host_of_url(url): port_of_url(url) for url in own.peer_urls}
-    return {host: port for host, port in ports.items() if _FIXED_ADDRESS.fullmatch(host) and host not in proven}
-
-
-def _find_lost_peer_addresses(reader: NodeReader, node: NodeFacts, own: Container) -> tuple[str, ...]:
-    """Return the advertised addresses that the host lacks and cannot reach. One that it only lacks may be a NAT's."""
-    advertised = _unconfirmed_peer_addresses(node, own)
-    present = _read_or_none(reader, evidence.read_local_addresses()) if advertised else None
-    lacking = sorted(advertised.keys() - present) if present else []
-    return tuple(
-        address for address in lacking if _read_or_none(reader, probe_address_unreachable(address, advertised[address]))
-    )
-
-
 def _error_log_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[str]:
     return member_log_probe(fleet, node, own, STACK_LINES // 4)
 
@@ -256,7 +212,7 @@ def _read_other_databases(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> 
     """Yield the path and the facts of each readable database in and beside the data directory, except etcd's own."""
     probe = _other_databases_probe(fleet, node, own_container_in_fleet(fleet, node))
     live = {f"{path.rstrip('/')}/member/snap/db" for path in (node.data.path, node.data.real)} if node.data else set()
-    files = [file for file in _read_or_none(reader, probe) or () if file.path not in live]
+    files = [file for file in reader.read_or_none(probe) or () if file.path not in live]
     for file in files[:_MOST_DATABASES]:
         db = reader.catch_parse_problem("other-databases", lambda file=file: read_remote_db(reader, file))[0]  # type: ignore[misc]
         if db is not None:

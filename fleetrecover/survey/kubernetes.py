@@ -86,8 +86,8 @@ def _server_readiness_probe(survey: Survey, node: NodeFacts, *programs: str) -> 
 
 def wait_for_servers_ready(
     survey: Survey, transport: Transport, sleep: Callable[[float], None], clock: Callable[[], float] = time.monotonic
-) -> bool:
-    """Wait until the k3s or RKE2 servers with a healthy etcd are ready, about half a minute later. Return whether all are."""
+) -> list[str]:
+    """Wait until the k3s or RKE2 servers with a healthy etcd are ready, about half a minute later. Return the others."""
     waiting = {
         node.name: probe
         for node in survey.healthy_nodes
@@ -105,7 +105,7 @@ def wait_for_servers_ready(
                     del waiting[name]
             if waiting:
                 sleep(limits.POLL)
-    return not waiting
+    return list(waiting)
 
 
 def report_api_server_wait(transport: Transport, hosts: Sequence[str], limit: float) -> AbstractContextManager[None]:

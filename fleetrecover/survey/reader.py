@@ -80,6 +80,10 @@ class NodeReader:
         [result] = self.run_batch([probe])
         return self.parse(probe, result)
 
+    def read_or_none[T](self, probe: Probe[T]) -> T | None:
+        """Run one probe and return its value, or None if it has failed."""
+        return self.try_parse(probe, self.run_batch([probe])[0])[0]
+
     def parse[T](self, probe: Probe[T], result: Result) -> T:
         """Parse a result. Raises MissingProgram, or OddAnswer if the command failed or its output cannot be parsed."""
         lacking = filter_required_programs(tuple(result.error_text.split())) if result.exit_code == NO_PROGRAM else ()

@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
-from fleetrecover.diagnosis.kubernetes import KubernetesHealth
+from fleetrecover.diagnosis.kubernetes import NOT_READY, KubernetesHealth
 from fleetrecover.errors import RemoteError, Unreachable
 from fleetrecover.facts import Problem, RunDir
 from fleetrecover.flows.session import generate_run_id
@@ -228,6 +228,7 @@ def test_a_key_without_from_is_a_usage_error(run: Any) -> None:
         ({"lowered_revision": True, "is_available": False}, 0, "fleetrecover diagnose"),
         ({"outcome": "nothing", "is_available": None}, 0, ""),
         ({"kubernetes": KubernetesHealth(failed_kubelets=("etcd1",))}, 10, ""),
+        ({"kubernetes": KubernetesHealth(down_servers=(NOT_READY.build_finding("etcd1", reason=""),))}, 10, ""),
     ],
 )
 def test_an_undo_ends_with_what_the_cluster_needs_next(

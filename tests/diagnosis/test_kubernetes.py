@@ -24,11 +24,9 @@ def cluster(*numbers, away=(), api_server=False):
     return survey(*nodes, *(node(n, reachable=False) for n in away))
 
 
-def judged(servers, found=None, *, just_recovered=False, **more):
+def judged(servers, found=None, *, pending=(), **more):
     server = ApiServer(servers, **({"ready": True, "list_version": 10} | more))
-    return check_api_servers(
-        found or cluster(1, 2, 3), ControlPlane({"etcd1": server}, 10), just_recovered=just_recovered
-    )
+    return check_api_servers(found or cluster(1, 2, 3), ControlPlane({"etcd1": server}, 10), pending=pending)
 
 
 def statuses(health):
@@ -72,7 +70,7 @@ def test_lists_ahead_of_etcd_fail_although_the_server_is_ready():
 
 def test_not_ready_fails_except_right_after_a_recovery():
     assert statuses(judged(urls(1, 2, 3), ready=False))[0] == "failed"
-    assert statuses(judged(urls(1, 2, 3), ready=False, just_recovered=True))[0] == "unknown"
+    assert statuses(judged(urls(1, 2, 3), ready=False, pending=["etcd1"]))[0] == "unknown"
 
 
 def test_without_an_api_server_no_host_is_contacted():

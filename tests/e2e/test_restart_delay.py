@@ -88,10 +88,10 @@ def test_a_kubelet_that_refuses_its_restart_fails_no_recovery_and_the_printed_li
     member = etcd.request("POST", "/v3/maintenance/status", {})["header"]["member_id"]
     etcd.request("POST", "/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": "NOSPACE"})
     try:
-        ran = recover(lab, tool)
+        ran = tool.run("recover", "--yes", lab.name, timeout=900)
     finally:
         lab.shell("etcd1", f"rm {drop_in}; systemctl daemon-reload")
-    assert "Recovered: 1 of 1" in ran.out and "may still be in a restart delay" in " ".join(ran.out.split())
+    assert ran.code == 10 and "etcd is recovered, but the API server on etcd1 has exited" in ran.out
     type_lines(ran.out)
     wait_until(create_api_client(lab.state).is_ready, "the API server", 300, 1)
 

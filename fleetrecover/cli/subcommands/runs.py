@@ -109,7 +109,7 @@ def undo(
         print_json(_undo_report_document(done), _advise_after_undo(done))
     else:
         _print_undo_result(done)
-    if done.kubernetes.failed_kubelets:
+    if done.kubernetes.failed_kubelets or done.kubernetes.down_servers:
         raise typer.Exit(Degraded.code)
 
 

@@ -20,8 +20,9 @@ from fleetrecover.cluster.declared_dead import (
     ssh_responds,
 )
 from fleetrecover.cluster.histories import is_data_given_up
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import reported_leader_ids
-from fleetrecover.cluster.members import ClusterMember, map_members_to_hosts, voting_members
+from fleetrecover.cluster.members import ClusterMember, host_of_url, map_members_to_hosts, port_of_url, voting_members
 from fleetrecover.cluster.obstacles import has_unread_data
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.symptoms import has_lost_address
@@ -42,7 +43,8 @@ from fleetrecover.errors import HostKeyProblem, InputError, LoginFailed, Refused
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.etcd.symptoms import is_database_lock_warning
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from fleetrecover.language import N_, NN_, Rerun, _, format_text, join_text, ngettext
+from fleetrecover.language import N_, NN_, Rerun, Typed, _, format_text, join_text, ngettext
+from fleetrecover.language.message import join_paragraphs
 from fleetrecover.next_steps import Advice, NextStep, as_advice, then_again
 from fleetrecover.runtime import runtime_of
 from fleetrecover.util.text import join_host_messages
@@ -758,6 +760,30 @@ _PEER_ADDRESS_GONE = ADDRESS_GONE.with_wording(
 )
 
 
+_CLIENT_ADDRESS_GONE = ADDRESS_GONE.with_wording(
+    N_("{node} no longer has the address {addresses} that its etcd advertises, and nothing answers there"),
+    N_(
+        "give the host its old address back, as a second one if need be. If that is impossible, put the new address "
+        "in etcd's URLs and certificates, and in its clients. Then run `{recover}`, which updates the member list"
+    ),
+)
+
+
+def _sole_member_address_finding(survey: Survey, node: NodeFacts) -> Finding:
+    """Return the finding for a healthy member. A NAT that serves only etcd's clients gives the same signs."""
+    address, own = node.lost_peer_addresses[0], own_container(survey, node)
+    urls = own.config.advertise_client_urls if own is not None and own.config is not None else ()
+    ports = {host_of_url(url): port_of_url(url) for url in urls}
+    finding = _CLIENT_ADDRESS_GONE.build_finding(
+        node.name, addresses=", ".join(node.lost_peer_addresses), advice=new_address_advice(survey)
+    )
+    check = _(
+        "a NAT gives the same signs, so first run `{nc}` on a client of this etcd. If it connects, change nothing.",
+        nc=Typed(f"nc -vz {address} {ports[address]}"),
+    )
+    return finding.with_advice(join_paragraphs([check, _("Otherwise {advice}", advice=finding.advice)]))
+
+
 def lost_peer_address_finding(nodes: Sequence[NodeFacts], *, survey: Survey | None = None) -> Finding | None:
     """Return one finding for those of the hosts that advertise an address which leads nowhere.
 
@@ -766,6 +792,8 @@ def lost_peer_address_finding(nodes: Sequence[NodeFacts], *, survey: Survey | No
     moved = [node for node in nodes if node.lost_peer_addresses]
     if not moved:
         return None
+    if survey is not None and moved[0].is_healthy:
+        return _sole_member_address_finding(survey, moved[0])
     return _PEER_ADDRESS_GONE.build_finding(
         moved[0].name if len(moved) == 1 else None,
         len(moved),

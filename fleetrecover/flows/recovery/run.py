@@ -482,11 +482,13 @@ class RecoveryRun:
                 self.env, latest_survey, self.handle.kubelets, starter=self._control_plane
             )
         delayed = {**self._control_plane.failed, **kubernetes.delayed}
-        has_own_advice = {*kubernetes.failed_kubelets, *kubernetes.spared_kubelets}
+        down = {each.node for each in kubernetes.down_servers}
+        has_own_advice = {*kubernetes.failed_kubelets, *kubernetes.spared_kubelets, *down}
         delays = delayed_components_advice(
             latest_survey, {host: delay for host, delay in delayed.items() if host not in has_own_advice}
         )
-        conclusion = with_kubernetes_health(predict_final_conclusion(latest_survey, self.options.dead), kubernetes)
+        of_etcd = predict_final_conclusion(latest_survey, self.options.dead)
+        conclusion = with_kubernetes_health(of_etcd, kubernetes)
         revisions = [witness.revision for witness in (proof, self.highest) if witness is not None]
         confirmed = (
             self._confirmed.plan if self._confirmed is not None and (failed or self._left_out.later_runs) else plan
@@ -496,6 +498,9 @@ class RecoveryRun:
             remaining = as_advice(kubernetes.advice, remaining)
         else:
             delays += kubernetes.spared_kubelets.values()
+        fault = ""
+        if of_etcd.verdict is Verdict.HEALTHY and kubernetes.down_servers:
+            fault, remaining = kubernetes.down_servers[0].message, replace(remaining, facts=())
         # `clean` refuses until every host is a member.
         can_clean = outcome == "recovered" and not absent_hosts and not self.options.undoes
         return RecoveryReport(
@@ -521,6 +526,7 @@ class RecoveryRun:
             ),
             exit_code=_exit_code_from_conclusion(conclusion) if outcome == "recovered" else 0,
             next_steps=remaining + as_advice(kept_snapshots, schedules, *delays).postponed(),
+            kubernetes_fault=fault,
             guard=self._left_out.guard,
             has_backups=any(
                 run_dir.original or run_dir.elsewhere for node in latest_survey.nodes for run_dir in node.run_dirs

@@ -154,12 +154,38 @@ def test_an_api_server_that_is_starting_is_waited_for_and_its_403_is_not_reporte
     assert (health.checks[0].status, health.findings, ending.now, ending.starts) == ("ok", (), 3 * limits.POLL, 0)
 
 
-@pytest.mark.parametrize("answer", [CONNECTING, LOADING_ROLES])
-def test_the_wait_is_bounded_and_fails_no_check(answer):
-    ending = Ending([answer])
-    row = ending.wait().checks[0]
-    assert (ending.now, row.status) == (limits.API_SERVER, "unknown")
+def test_an_api_server_that_is_not_ready_after_the_whole_wait_fails_its_check():
+    ending = Ending([CONNECTING])
+    health = ending.wait()
+    assert (ending.now, health.checks[0].status) == (limits.API_SERVER, "failed")
+    assert [each.node for each in health.down_servers] == ["n1"]
+
+
+def test_an_api_server_that_cannot_be_queried_during_the_whole_wait_is_unknown():
+    ending = Ending([LOADING_ROLES])
+    health = ending.wait()
+    row = health.checks[0]
+    assert (ending.now, row.status, health.down_servers) == (limits.API_SERVER, "unknown", ())
     assert "403" not in row.detail and "fleetrecover verify" in row.detail
+
+
+@pytest.mark.parametrize(
+    ("answers", "status"),
+    [
+        (["running=no\nnext-start=\n"], "failed"),
+        (["unknown=no curl\n"], "unknown"),
+        pytest.param([READY, CONNECTING], "unknown", id="it-was-ready-when-the-wait-ended"),
+    ],
+)
+def test_without_a_wait_only_an_api_server_that_nothing_will_start_is_down(answers, status):
+    assert Ending(answers).wait().checks[0].status == status
+
+
+def test_ctrl_c_in_the_wait_fails_no_check_for_an_api_server_that_is_not_ready():
+    ending = Ending([CONNECTING])
+    ending.sleep = mock.Mock(side_effect=KeyboardInterrupt)
+    health = ending.wait()
+    assert (health.checks[0].status, health.down_servers) == ("unknown", ())
 
 
 @pytest.mark.parametrize("answer", [READY, "running=no\nnext-start=\n", "curl=0\nstatus=403\n", "unknown=no curl\n"])
@@ -204,7 +230,7 @@ def test_a_host_gets_one_attempt_and_none_while_nothing_waits():
 def test_a_failed_start_raises_nothing_and_leaves_the_line_to_type():
     ending = Ending([DELAYED], **{"restart-kubelet": failed(1, "Operation refused")})
     health = ending.wait()
-    assert all(check.ok for check in health.checks) and ending.now < limits.API_SERVER
+    assert "systemctl restart kubelet" in health.checks[0].hint and ending.now < limits.API_SERVER
     assert ending.starter.failed == health.delayed == {"n1": Delayed(by_kubelet=COMPONENTS[:1])}
     [line] = delayed_components_advice(ending.survey, health.delayed)
     assert "systemctl restart kubelet" in line
@@ -219,6 +245,7 @@ def test_the_back_off_of_a_changed_kubelet_is_waited_for_until_its_next_attempt(
     assert ending.starts == 0
     assert (ending.now > limits.KUBELET_BACK_OFF) == is_limit_reached
     assert ending.now >= 9 * limits.POLL and "swap is on" in health.advice
+    assert health.down_servers and "restart kubelet" not in health.checks[0].hint
 
 
 def test_verify_names_the_line_that_ends_a_delay():
@@ -236,7 +263,7 @@ def test_an_api_server_whose_etcd_servers_are_all_lost_is_not_waited_for(ports, 
     ending = Ending([CONNECTING], servers="https://10.9.0.1:2379,https://10.9.0.2:2379", **{"peer-ports": ports})
     row = ending.wait().checks[0]
     assert (ending.now > 0) == waits
-    assert ("in a minute" in row.detail) == waits
+    assert row.status == "failed"
     assert ("none of its" not in row.detail) == waits
 
 
