@@ -160,6 +160,12 @@ def _age_of(survey: Survey, seen: SnapshotSeen) -> float:
     return age
 
 
+def latest_snapshot_age(observed: Observed) -> int | None:
+    """Return the age in seconds of the latest intact snapshot on a host or in the bucket; None if none has a known age."""
+    ages = [_age_of(observed.survey, seen) for seen in observed.snapshots if seen.whole and seen.taken is not None]
+    return min((int(age) for age in ages if age >= 0), default=None)
+
+
 def _bucket_findings(survey: Survey, uploads: Sequence[SnapshotSeen]) -> Iterator[Finding]:
     if survey.fleet.s3 is None:
         return

@@ -129,10 +129,11 @@ class GlobalOptions:
         """The console for progress and messages."""
         return self.console(stderr=True)
 
-    def build_progress_reporter(self, fleet: Fleet) -> Events:
+    def build_progress_reporter(self, fleet: Fleet, *, stage_lines: bool = True) -> Events:
         """Return the receiver that prints progress and waits to stderr, and writes them to `--log` and `--events`."""
         self.waits.start_reporter_thread()
-        return LinedEvents(ConsoleEvents(self.err, fleet, verbose=self.verbose, waits=self.waits), self.lines)
+        events = ConsoleEvents(self.err, fleet, verbose=self.verbose, waits=self.waits, stage_lines=stage_lines)
+        return LinedEvents(events, self.lines)
 
     def open_live_view(self, hosts: Sequence[str]) -> AbstractContextManager[object]:
         """Return a context that shows the live view. It shows nothing with `--json`, `--no-color`, `--log` or `--events`."""

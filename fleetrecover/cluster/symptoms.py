@@ -6,6 +6,7 @@ A busy member that serves has no such cause.
 from collections.abc import Iterable
 from ipaddress import ip_address
 
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import addresses_of
 from fleetrecover.etcd.symptoms import INCONSISTENT, OTHER_CLUSTER
 from fleetrecover.facts import NodeFacts, Survey
@@ -23,6 +24,21 @@ LOG_UNKNOWN = "recent-log"
 """The kind, in `NodeFacts.unknown`, of a log that could not be read. The absence of symptoms then means nothing."""
 NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
 DEFAULT_QUOTA = 2 * 1024**3
+
+
+def database_size(node: NodeFacts) -> int | None:
+    """Return the bytes that count against the quota, which excludes the WAL; None if they are unknown."""
+    if node.status is not None:
+        return node.status.db_size
+    return node.db.size if node.db is not None else None
+
+
+def database_quota(survey: Survey, node: NodeFacts) -> int | None:
+    """Return a member's quota in bytes; None if it is unknown or switched off."""
+    own = own_container(survey, node)
+    if own is None or own.config is None or own.config.quota_backend_bytes < 0:
+        return None
+    return own.config.quota_backend_bytes or DEFAULT_QUOTA
 
 
 def has_unreadable_etcd_log(node: NodeFacts) -> bool:

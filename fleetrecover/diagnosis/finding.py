@@ -99,6 +99,8 @@ class FindingType:
     """Which other findings explain it. A screen then only counts it."""
     always_shown: bool = False
     """Whether no screen may hide it, because nothing else would tell the operator."""
+    is_raw_log: bool = False
+    """Whether it only quotes etcd's log, which may be about anything. Only `-v` shows it."""
     is_caution: bool = False
     """Whether its advice is no step, and is shown as part of the message."""
     can_wait: bool = False

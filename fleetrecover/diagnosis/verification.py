@@ -66,6 +66,8 @@ class CheckResult:
     unknown: bool = False
     _: KW_ONLY
     compares_content: bool = field(default=False, compare=False, repr=False)
+    has_caveat: bool = field(default=False, compare=False, repr=False)
+    """Whether its detail has something for the operator to do, even if it passes."""
     unseen: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """The unreachable hosts, if the check has passed on all others."""
 
@@ -587,7 +589,9 @@ def _check_restart_policies(survey: Survey, expected: Expectation) -> CheckResul
     hint = _("`{diagnose}` shows why it is unreachable") if unknown else ""
     wrong += [_describe_unreachable_hosts(away)] if away else []
     detail = join_text("; ", wrong) or description
-    return CheckResult(_("restart policies"), not wrong, detail, hint, unknown, unseen=tuple(away))
+    return CheckResult(
+        _("restart policies"), not wrong, detail, hint, unknown, unseen=tuple(away), has_caveat=bool(none)
+    )
 
 
 def _describe_restart_policies(found: Mapping[str, Container | None], none: str) -> str:

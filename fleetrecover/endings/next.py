@@ -271,7 +271,7 @@ def is_symptom(survey: Survey, diagnosis: Diagnosis, finding: Finding) -> bool:
 
 
 def is_note(finding: Finding) -> bool:
-    return finding.severity is Severity.INFO and not finding.declared.always_shown
+    return finding.declared.is_raw_log or (finding.severity is Severity.INFO and not finding.declared.always_shown)
 
 
 def _is_obstacle(survey: Survey, diagnosis: Diagnosis, finding: Finding) -> bool:

@@ -4,11 +4,12 @@ import queue
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import closing
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 from fleetrecover import limits
 from fleetrecover.checks.base import HistoryReach, Observed, SnapshotSeen
+from fleetrecover.checks.cluster_row import ClusterRow, summarize_report_as_row
 from fleetrecover.checks.image import list_etcd_images
 from fleetrecover.checks.snapshots import OLDEST
 from fleetrecover.checks.table import CheckReport, run_all_checks
@@ -161,21 +162,6 @@ def _youngest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict
     }
 
 
-@dataclass(frozen=True)
-class ClusterRow:
-    """One inventory's row in `check --all`. If it could not be checked, `verdict` is empty and `error` says why."""
-
-    inventory: str
-    cluster: str
-    hosts: int
-    exit_code: int
-    verdict: str = ""
-    errors: int = 0
-    warnings: int = 0
-    first: str = ""
-    error: str = ""
-
-
 def check_clusters_in_directory(
     directory: Path,
     connect: Callable[[Fleet], Transport],
@@ -278,34 +264,3 @@ def _check_inventory(
     with lock:
         on_report(report)
     return summarize_report_as_row(str(path), report)
-
-
-def summarize_report_as_row(inventory: str, report: CheckReport) -> ClusterRow:
-    found = report.findings
-    first = next((each.message for each in found if each.severity.value != "info"), "")
-    return ClusterRow(
-        inventory=inventory,
-        cluster=report.observed.survey.fleet.cluster,
-        hosts=len(report.observed.survey.nodes),
-        exit_code=report.exit_code,
-        verdict=report.verdict.value,
-        errors=sum(each.severity.value == "error" for each in found),
-        warnings=sum(each.severity.value == "warning" for each in found),
-        first=first,
-    )
-
-
-_WORST = (11, 12, 10, 0)
-
-
-def worst_exit_code(rows: Sequence[ClusterRow]) -> int:
-    """Return the exit code for many clusters: quorum lost, else undetermined, else degraded, else the highest other
-    code.
-
-    >>> worst_exit_code([ClusterRow("a", "a", 3, 0), ClusterRow("b", "b", 3, 12), ClusterRow("c", "c", 3, 10)])
-    12
-    """
-    codes = {row.exit_code for row in rows}
-    other = max(codes - set(_WORST), default=0)
-    found = next((code for code in _WORST if code in codes), 0)
-    return found or other

@@ -1,9 +1,10 @@
 """A draft inventory, and its TOML text."""
 
+import hashlib
 import json
 import re
 import unicodedata
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -189,6 +190,12 @@ def sanitize_name(name: str, fallback: str = "host") -> str:
         each for each in unicodedata.normalize("NFKD", name) if unicodedata.category(each) not in ("Mn", "Cf")
     )
     return re.sub(r"[^A-Za-z0-9._-]+", "-", letters).lstrip("._-") or fallback
+
+
+def default_cluster_name(rows: Iterable[HostRow]) -> str:
+    """Return a name that tells clusters apart, for a file that gives none. The same addresses give the same name."""
+    addresses = " ".join(sorted(row.address for row in rows))
+    return "etcd-" + hashlib.sha256(addresses.encode(errors="replace")).hexdigest()[:6]
 
 
 def sanitize_cluster_name(original_name: str | None, default: str) -> tuple[str, list[str]]:

@@ -21,6 +21,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.inventory.draft import (
     Draft,
     HostRow,
+    default_cluster_name,
     parse_ssh_port,
     renamed_host_notes,
     reserve_unique_name,
@@ -254,7 +255,7 @@ def _build_draft(found: _Cluster, source: Path, cluster: str) -> Draft:
         )
         rows.append(row)
         notes += [*renamed_host_notes(node.name, row.name), *_uncopied_secret_notes(node.login)]
-    name, changed = sanitize_cluster_name(cluster, "etcd")
+    name, changed = sanitize_cluster_name(cluster, default_cluster_name(rows))
     ssh = {"sudo": True} if any(row.user != "root" for row in rows) else {}
     return Draft(name, tuple(rows), ssh=ssh, notes=tuple(dict.fromkeys([*notes, *changed])))
 

@@ -6,8 +6,8 @@ their display form, with secrets masked.
 """
 
 import os
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 from threading import Lock
 from typing import Any
@@ -29,6 +29,8 @@ OPERATOR = "operator"
 """The optional key of a `begin` event that says who ran the command. A support archive leaves it out."""
 CONTINUES = "continues"
 """The optional key of a `begin` event that names the run whose command has started this one, and whose journal has its steps."""
+CLEAN = "clean"
+"""The command that deletes a run's backups, and appends a session to its journal."""
 
 
 def state_directory() -> Path:
@@ -90,7 +92,10 @@ class Journal:
 
 @dataclass(frozen=True)
 class PastRun:
-    """A run that has a journal on this workstation. `outcome` is None if it never ended."""
+    """A run that has a journal on this workstation. `outcome` is None if it never ended.
+
+    `result` is the last outcome but those of `clean`.
+    """
 
     run: str
     cluster: str
@@ -101,18 +106,10 @@ class PastRun:
     survivor: str | None
     path: Path
     members: tuple[int, int] | None = None  # from the final report: (members, expected members)
-
-    @property
-    def outcome_text(self) -> str:
-        """The outcome for display, with the member count if there were fewer members than hosts."""
-        if self.members is None or self.members[0] == self.members[1]:
-            return self.outcome or _("did not finish")
-        return _(
-            "{outcome} ({members} of {total})",
-            outcome=self.outcome or _("did not finish"),
-            members=self.members[0],
-            total=self.members[1],
-        )
+    _: KW_ONLY
+    result: str | None = None
+    method: str | None = None
+    cleaned: str | None = None  # when its backups were deleted
 
 
 def read_events(path: Path, *, translatable: bool = False) -> list[dict[str, Any]]:
@@ -199,7 +196,7 @@ def _int_at_path(document: Any, *keys: str) -> int:
 
 
 def runs_document(runs: Iterable[PastRun]) -> dict[str, Any]:
-    names = ("run", "cluster", "command", "started", "ended", "outcome", "survivor")
+    names = ("run", "cluster", "command", "started", "ended", "outcome", "survivor", "result", "method", "cleaned")
     return {"schema": 1, "runs": [{name: getattr(run, name) for name in names} for run in runs]}
 
 
@@ -237,6 +234,7 @@ def summarize_journal(path: Path) -> PastRun:
     events = read_events(path)
     begun: Mapping[str, Any] = next((event for event in events if event.get("event") == "begin"), {})
     ended: Mapping[str, Any] = next((event for event in reversed(events) if event.get("event") == "end"), {})
+    own = _find_last_own_end(events)
     return PastRun(
         run=path.stem,
         cluster=path.parent.name,
@@ -246,8 +244,49 @@ def summarize_journal(path: Path) -> PastRun:
         outcome=ended.get("outcome"),
         survivor=begun.get("survivor"),
         path=path,
-        members=count_actual_and_expected(ended.get("report")),
+        members=count_actual_and_expected(own.get("report")),
+        result=own.get("outcome"),
+        method=find_method(events),
+        cleaned=find_cleaning_time(events),
     )
+
+
+def _find_last_own_end(events: Sequence[Mapping[str, Any]]) -> Mapping[str, Any]:
+    """Return the last `end` event but those of `clean`, unless the journal has only that command."""
+    ends, commands = [], []
+    for event in events:
+        if event.get("event") == "begin":
+            commands.append(event.get("command"))
+        elif event.get("event") == "end" and (commands[-1:] != [CLEAN] or commands[0] == CLEAN):
+            ends.append(event)
+    return ends[-1] if ends else {}
+
+
+def find_method(events: Sequence[Mapping[str, Any]]) -> str | None:
+    """Return how a run recovered the cluster: reseed, reset, restore, start or repair. A run can change its method."""
+    documents = [event.get("report") or event.get("plan") for event in events]
+    methods = [each["method"] for each in documents if isinstance(each, dict) and each.get("method")]
+    # A session that resumes the run only finishes what the first one began.
+    return methods[-1] if methods else next((event["remedy"] for event in events if event.get("remedy")), None)
+
+
+def find_cleaning_time(events: Sequence[Mapping[str, Any]]) -> str | None:
+    return next((event.get("at") for event in reversed(events) if event.get("outcome") == "cleaned"), None)
+
+
+def find_runs_that_added_hosts(journal: Path) -> dict[str, str]:
+    """Return, for each host that a run ended without, the first later run of its cluster that ended with it."""
+    added: dict[str, str] = {}
+    __, absent = _split_hosts(_find_last_own_end(read_events(journal)).get("report"))
+    for path in sorted(journal.parent.glob("*.jsonl")):
+        if path.name <= journal.name or absent <= added.keys():
+            continue
+        try:
+            present, __ = _split_hosts(_find_last_own_end(read_events(path)).get("report"))
+        except InputError:
+            continue  # a damaged journal must not block another run's report; `runs` reports it
+        added |= dict.fromkeys(sorted((absent & present) - added.keys()), path.stem)
+    return added
 
 
 def count_actual_and_expected(report: Any) -> tuple[int, int] | None:
@@ -262,9 +301,16 @@ def count_actual_and_expected(report: Any) -> tuple[int, int] | None:
     """
     if not isinstance(report, dict) or not isinstance(report.get("members"), list):
         return None
-    voters = _to_name_set(report["members"])
+    present, absent = _split_hosts(report)
+    return len(present), len(present | absent)
+
+
+def _split_hosts(report: Any) -> tuple[set[str], set[str]]:
+    """Return a report's voters that were not left out, and the hosts that the run ended without."""
+    if not isinstance(report, dict):
+        return set(), set()
     absent = _to_name_set(report.get("missing")) | _to_name_set(report.get("left_out"))
-    return len(voters - absent), len(voters | absent)
+    return _to_name_set(report.get("members")) - absent, absent
 
 
 def _to_name_set(listed: Any) -> set[str]:

@@ -9,17 +9,17 @@ from rich.console import Console
 
 from fleetrecover.checks.table import Checked, CheckReport
 from fleetrecover.checks.trial import SnapshotTrial
-from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.merging import merge_similar_findings
 from fleetrecover.diagnosis.suggestions import suggests_recover
-from fleetrecover.flows.check import ClusterRow
-from fleetrecover.language import _, code_to_message, format_text, join_text, pad_text, pluralize
+from fleetrecover.endings.next import is_note
+from fleetrecover.language import _, code_to_message, format_text, pad_text, pluralize
 from fleetrecover.next_steps import NO_ADVICE, Advice
 from fleetrecover.records.documents import finding_document
 from fleetrecover.report.ending import print_next_steps
-from fleetrecover.report.fit import Cut, print_to_fit_screen
+from fleetrecover.report.fit import format_severity_counts
 from fleetrecover.report.outcomes import MARKS
-from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
+from fleetrecover.report.tables import print_wrapped
 
 _MARK = {
     Severity.ERROR: (_("error"), "red"),
@@ -29,42 +29,50 @@ _MARK = {
 
 
 def print_check_report(out: Console, report: CheckReport, *, verbose: bool = False) -> None:
-    """Print the summary, one line per check with its findings below, and the next steps. Failed checks come first.
+    """Print the answer, the checks that did not pass with their findings, and the next steps.
 
-    On a short screen, passed checks share a line or are only counted. `verbose` prevents that, and gives each finding its advice.
+    `verbose` adds the other checks and the notes, and gives each finding its advice.
     """
-    advice = report.next_steps
-    seen = any(node.reachable for node in report.observed.survey.nodes)
-
-    def show(to: Console, cut: Cut) -> None:
-        together = cut.nodes or not seen
-        print_wrapped(to, summarize_check_report(report), style="" if report.ok else "bold")
-        for each in sorted(report.checked, key=lambda each: not each.has_problems):
-            if each.findings or not together:
-                _print_check_result(to, each, NO_ADVICE if verbose else advice)
-        quiet = [each for each in report.checked if not each.findings]
-        if quiet and not seen:
-            titles = join_text(", ", (each.check.title for each in quiet))
-            print_wrapped(to, _("Unknown, because no host was reachable: {titles}", titles=titles), then=" " * 4)
-        for status in (_("unknown"), _("ok")) if seen and together else ():
-            if same := [each.check.title for each in quiet if each.status == status]:
-                is_counted = cut.reasons and status == "ok"
-                titles = pluralize(len(same), "other check") if is_counted else join_text(", ", same)
-                print_wrapped(to, titles, first=format_text("{:4} ", code_to_message(status)), then=" " * 5)
-        if report.without is not None:
-            print_wrapped(to, report.without.answer_text, style="" if report.without.allowed else "bold red")
-        print_next_steps(to, advice)
-
-    print_to_fit_screen(out, show, iter(()) if verbose else iter((Cut(nodes=True), Cut(nodes=True, reasons=True))))
+    if report.without is not None:
+        print_wrapped(
+            out, report.without.answer_text, then="  ", style="bold" if report.without.allowed else "bold red"
+        )
+    print_wrapped(out, summarize_check_report(report), style="" if report.ok else "bold")
+    checked, advice = sorted(report.checked, key=lambda each: not each.has_problems), report.next_steps
+    if verbose:
+        for each in checked:
+            _print_check_result(out, each, each.findings, NO_ADVICE)
+    else:
+        _print_notable_checks(out, checked, advice)
+    print_next_steps(out, advice)
 
 
-def _print_check_result(out: Console, result: Checked, told: Advice) -> None:
+def _print_notable_checks(out: Console, checked: Sequence[Checked], told: Advice) -> None:
+    """Print the checks that have something to say. Those that could not look at the same hosts share a line."""
+    unknown: dict[tuple[str, ...], list[str]] = {}
+    hidden: list[Finding] = []
+    for each in checked:
+        is_answer = each.is_slow or each.check.name == "trial"  # its note is the result
+        shown = tuple(found for found in each.findings if is_answer or not is_note(found))
+        hidden += [found for found in each.findings if found not in shown]
+        if shown or each.has_problems:
+            _print_check_result(out, each, shown, told)
+        elif each.status == "unknown":
+            unknown.setdefault(each.unseen, []).append(each.check.title)
+    for hosts, titles in unknown.items():
+        title = titles[0] if len(titles) == 1 else pluralize(len(titles), "check")
+        print_wrapped(out, title + _describe_unseen(hosts), first=MARKS["unknown"] + " ", then=" " * 5)
+    if hidden:
+        print_wrapped(out, _("{left_out} hidden; check -v shows them.", left_out=format_severity_counts(hidden)))
+
+
+def _describe_unseen(hosts: Sequence[str]) -> str:
+    return _(" (not checked on {unseen})", unseen=", ".join(hosts))
+
+
+def _print_check_result(out: Console, result: Checked, shown: Sequence[Finding], told: Advice) -> None:
     """Print a check with its findings. One keeps its own advice unless `Next` has `told` it, or has `recover` in its place."""
-    unseen = (
-        _(" (not checked on {unseen})", unseen=", ".join(result.unseen))
-        if result.status == "unknown" and not result.blind
-        else ""
-    )
+    unseen = _describe_unseen(result.unseen) if result.status == "unknown" else ""
     print_wrapped(
         out,
         format_text("{}{}", result.check.title, unseen),
@@ -72,7 +80,7 @@ def _print_check_result(out: Console, result: Checked, told: Advice) -> None:
         then=" " * 5,
         style="bold" if result.has_problems else "",
     )
-    findings = merge_similar_findings(result.findings)
+    findings = merge_similar_findings(shown)
     for found, after in zip_longest(findings, findings[1:]):
         mark, style = _MARK[found.severity]
         print_wrapped(out, found.message, first=format_text("  {:7} ", mark), then=" " * 10, style=style)
@@ -126,28 +134,3 @@ def check_document(report: CheckReport) -> dict[str, Any]:
 
 def _trial_document(trial: SnapshotTrial) -> dict[str, Any]:
     return {name: getattr(trial, name) for name in ("ok", "snapshot", "node", "revision", "keys", "seconds", "error")}
-
-
-def print_cluster_table(out: Console, rows: Sequence[ClusterRow]) -> None:
-    """Print one row per cluster, and the number that passed."""
-    columns = (
-        Column(_("cluster")),
-        Column(_("verdict")),
-        Column(_("errors"), 1),
-        Column(_("warnings"), 1),
-        Column(_("first"), 2),
-    )
-    table = [
-        Row(
-            (row.cluster, row.verdict or _("not checked"), str(row.errors), str(row.warnings), row.error or row.first),
-            {1: "red"} if row.exit_code else {},
-        )
-        for row in rows
-    ]
-    print_table(out, columns, table)
-    well = sum(row.exit_code == 0 for row in rows)
-    print_wrapped(out, _("{healthy} of {clusters} passed", healthy=well, clusters=pluralize(len(rows), "cluster")))
-
-
-def clusters_document(rows: Sequence[ClusterRow]) -> dict[str, Any]:
-    return {"schema": 1, "clusters": [asdict(row) for row in rows]}

@@ -46,10 +46,17 @@ _NO_CHANGE = ("open", "prepare", "quorum")
 
 def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, verbose: bool = False) -> None:
     """Print the plan in one line, and then its consequences. `verbose` has more on the revision."""
-    rows = build_consequence_rows(survey, diagnosis, plan, verbose=verbose)
+    print_plan_headline(out, survey, diagnosis, plan)
+    print_consequences(out, survey, diagnosis, plan, verbose=verbose)
+
+
+def print_plan_headline(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
     state, style = code_to_message(diagnosis.verdict.value), f"bold {COLOURS[diagnosis.verdict]}"
     _print_headline(out, survey, state, plan.run, _describe_plan_goal(plan), style)
-    for label, lines in rows:
+
+
+def print_consequences(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, verbose: bool) -> None:
+    for label, lines in build_consequence_rows(survey, diagnosis, plan, verbose=verbose):
         print_labelled(out, label, lines)
 
 

@@ -11,6 +11,7 @@ from fleetrecover.cluster.distributions import describe_missing_etcd
 from fleetrecover.cluster.instances import describe_instance, own_container, own_instance_name
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import find_supervised_instances
+from fleetrecover.cluster.symptoms import database_size
 from fleetrecover.diagnosis.advice import describe_missing_permission, permission_advice
 from fleetrecover.diagnosis.kubernetes import READY, KubernetesHealth
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -27,7 +28,7 @@ from fleetrecover.report.advice import advice_without_recover, failed_check_advi
 from fleetrecover.report.confirmation import list_left_out_hosts, print_risks
 from fleetrecover.report.data_loss import describe_loss_after_recovery
 from fleetrecover.report.ending import print_ending
-from fleetrecover.report.fit import Cut
+from fleetrecover.report.headline import build_headline
 from fleetrecover.report.losses import print_leased_keys, print_lost_objects, print_plan_losses
 from fleetrecover.report.outcomes import (
     MARKS,
@@ -36,7 +37,7 @@ from fleetrecover.report.outcomes import (
     format_member_shortfall,
     format_outcome,
 )
-from fleetrecover.report.overview import UNREACHABLE, WAL_UNSEEN, describe_unknown_runtime
+from fleetrecover.report.overview import UNREACHABLE, WAL_UNSEEN, describe_unknown_runtime, format_database_size
 from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.revision import explain_revision_change, format_revision_warning
 from fleetrecover.report.tables import Column, Row, print_labelled_command, print_table, print_wrapped
@@ -58,17 +59,15 @@ _COLUMNS = (
 )
 
 
-def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: bool = False) -> None:
-    """Print one row per node. `full` adds the details that otherwise only findings show; `narrow` keeps a row to one
-    line.
-    """
+def print_survey(out: Console, survey: Survey, *, full: bool = True) -> None:
+    """Print one row per node. `full` adds the details that otherwise only findings show."""
     out.print(_("Cluster {cluster}", cluster=translate_and_escape(survey.fleet.cluster)), soft_wrap=True)
-    print_survey_table(out, survey, full=full, narrow=narrow)
+    print_survey_table(out, survey, full=full)
     for name, datastore in survey.without_etcd.items():
         print_wrapped(out, describe_missing_etcd(name, datastore))
 
 
-def print_survey_table(out: Console, survey: Survey, *, full: bool, narrow: bool) -> None:
+def print_survey_table(out: Console, survey: Survey, *, full: bool) -> None:
     """Print what `print_survey` does, without the cluster's name."""
     rows = [
         Row(_build_survey_row(survey, node), note=_describe_node_details(survey, node) if full else "")
@@ -77,7 +76,7 @@ def print_survey_table(out: Console, survey: Survey, *, full: bool, narrow: bool
     nouns = {runtime_of(survey.fleet, host).manual_commands.noun for host in survey.fleet.hosts}
     runs = nouns.pop() if len(nouns) == 1 else _("container")
     columns = [replace(each, title=runs) if each.title == "container" else each for each in _COLUMNS]
-    print_table(out, [replace(each, droppable=True) for each in columns] if narrow else columns, rows)
+    print_table(out, columns, rows)
     lacks: dict[tuple[str, str], list[str]] = {}
     for node in survey.nodes:
         if full and node.data is not None and describe_missing_permission(node.data):
@@ -105,11 +104,8 @@ def _build_survey_row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     data = ""
     if node.data is not None:
         free = _("{free:,.1f} GB free", free=node.data.free / 1e9)
-        data = (
-            format_text("{:,.0f} MB, {}", node.data.size / 1e6, free)
-            if node.data.has_member
-            else _("none, {free}", free=free)
-        )
+        size = format_database_size(database_size(node))
+        data = format_text("{}, {}", size, free) if node.data.has_member else _("none, {free}", free=free)
         data = _("no permission, {free}", free=free) if node.data.forbidden else data
         data = WAL_UNSEEN[UNMOUNTED] if node.data.absent is not None else data
     return (
@@ -279,26 +275,18 @@ def print_stage(out: Console, stage: Stage, first: str) -> None:
 
 
 def print_verification_checks(
-    out: Console, verification: Verification, *, brief: bool = False, recovers: bool = True, advise: bool = True
+    out: Console, verification: Verification, *, recovers: bool = True, advise: bool = True
 ) -> None:
-    """Print one row per check. `brief` groups the unknown and the passed checks at the end.
+    """Print one row per check.
 
     With `advise`, a failure has its advice. That suggests `recover` only if `recovers` says that it has something to do.
     """
     given = set()
     for check in verification.checks:
-        if not (brief and check.ok):
-            usual = failed_check_advice(check.name) if recovers else advice_without_recover(check.name)
-            hint = "" if check.ok or not advise else check.hint or (usual if check.status == "failed" else "")
-            _print_check(out, MARKS[check.status], check.name, check.detail, "" if hint in given else hint)
-            given.add(hint)
-    for status in (_("unknown"), _("ok")) if brief else ():
-        if names := [
-            code_to_message(check.name) for check in verification.checks if check.ok and check.status == status
-        ]:
-            print_wrapped(
-                out, join_text(", ", names), first=format_text("{:>7} ", code_to_message(status)), then=" " * 8
-            )
+        usual = failed_check_advice(check.name) if recovers else advice_without_recover(check.name)
+        hint = "" if check.ok or not advise else check.hint or (usual if check.status == "failed" else "")
+        _print_check(out, MARKS[check.status], check.name, check.detail, "" if hint in given else hint)
+        given.add(hint)
 
 
 def _print_check(out: Console, mark: str, name: str, detail: str, hint: str) -> None:
@@ -323,7 +311,7 @@ def print_recovery_report(out: Console, report: RecoveryReport, *, verbose: bool
         print_ending(out, Ending(cause=result, advice=report.next_steps))
         return
 
-    def print_details(to: Console, __: Cut) -> None:
+    def print_details(to: Console) -> None:
         survivor = report.survivor if report.remedy is Remedy.RESET else None
         for line in describe_loss_after_recovery(survivor, report.loss_window):
             print_wrapped(to, line, then="  ")
@@ -357,7 +345,9 @@ def print_run_commands(out: Console, run: str, cleaning: Ours | None) -> None:
         print_labelled_command(out, _("Delete backups:"), cleaning)
 
 
-def print_verification(out: Console, verification: Verification, *, verbose: bool, dead: Sequence[str] = ()) -> None:
+def print_verification(
+    out: Console, verification: Verification, *, verbose: bool, dead: Sequence[str] = (), recovers: bool = True
+) -> None:
     """Print how many checks passed, and the others. `verbose` lists every check. `dead` hosts share one line."""
     # A check that lacks only the dead hosts is counted, but needs no line of its own.
     checks = [
@@ -372,7 +362,7 @@ def print_verification(out: Console, verification: Verification, *, verbose: boo
         line = join_text(". ", [line, _("Declared dead: {hosts}", hosts=", ".join(dead))])
     print_wrapped(out, line, then="  ")
     shown = verification.checks if verbose else tuple(check for check in checks if check.status != "ok")
-    print_verification_checks(out, replace(verification, checks=shown), advise=verbose)
+    print_verification_checks(out, replace(verification, checks=shown), recovers=recovers, advise=verbose)
     _print_ready_api_servers(out, [check for check in checks if check not in shown])
 
 
@@ -429,9 +419,21 @@ def print_name_value_pairs(out: Console, title: str, rows: Sequence[tuple[str, s
 
 
 class ConsoleEvents:
-    """Prints the progress of a run on stderr: one line for each stage, or with `verbose` one for each step."""
+    """Prints the progress of a run on stderr: one line for each stage, or with `verbose` one for each step.
 
-    def __init__(self, console: Console, fleet: Fleet, *, verbose: bool = False, waits: Waits | None = None) -> None:
+    Without `stage_lines`, only failures and long waits are printed.
+    """
+
+    def __init__(
+        self,
+        console: Console,
+        fleet: Fleet,
+        *,
+        verbose: bool = False,
+        waits: Waits | None = None,
+        stage_lines: bool = True,
+    ) -> None:
+        self._stage_lines = stage_lines
         self.console = console
         self.fleet = fleet
         self.verbose = verbose
@@ -490,7 +492,7 @@ class ConsoleEvents:
             self._print_marked_line(
                 "✓", format_text("{}: {} ({:.1f} s){}", step.node, name, outcome.seconds, detail), "green"
             )
-        if finished is not None and finished.has_line:
+        if finished is not None and finished.has_line and self._stage_lines:
             self._print_line(translate_and_escape(finished.format_line()))
 
     def note(self, message: str) -> None:
@@ -505,15 +507,8 @@ class ConsoleEvents:
 
 
 def print_run_timeline(out: Console, story: Timeline) -> None:
-    outcome = translate_and_escape(format_outcome(story.outcome) + story.member_shortfall_text)
-    out.print(
-        _(
-            "[bold]Run {run}[/] of cluster {cluster}: {outcome}",
-            run=translate_and_escape(story.run),
-            cluster=translate_and_escape(story.cluster),
-            outcome=outcome,
-        )
-    )
+    print_wrapped(out, build_headline(story), then="", style="bold")
+    print_wrapped(out, _("Cluster {cluster}, run {run}", cluster=story.cluster, run=story.run))
     for session in story.sessions:
         _print_session(out, session)
 

@@ -11,7 +11,7 @@ from fleetrecover.history.undelete.lost_writes import describe_writes_left_behin
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, join_text, ngettext, pluralize
 from fleetrecover.planning.data_loss import assess_recovery_loss, find_outvoted_nodes
-from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
+from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, find_loss_window
 
 _CHOSEN = _("yes (you chose the survivor)")
@@ -55,9 +55,9 @@ def _describe_loss_of_remedy(survey: Survey, diagnosis: Diagnosis, loss: DataLos
             return [possible, window.text, *outliers]
         if not loss.is_none:
             return [_("possible (the members' contents differ)"), *outliers]
-        return _describe_loss_on_start(survey, diagnosis) if diagnosis.remedy is Remedy.START else [_("none")]
+        return [_("none")]
     if window is None:
-        return [_("none (provably complete, {condition})", condition=CONDITION) if loss.is_none else _CHOSEN]
+        return [_("none") if loss.is_none else _CHOSEN]
     chosen = (
         [_("--survivor {survivor} loses data: {loss}.", survivor=choice.survivor, loss=choice.loses)]
         if choice.loses
@@ -72,15 +72,6 @@ def _describe_loss_of_remedy(survey: Survey, diagnosis: Diagnosis, loss: DataLos
         *_describe_survivor_damage(choice),
         *_describe_writes_at_risk(survey, diagnosis, choice, window),
     ]
-
-
-def _describe_loss_on_start(survey: Survey, diagnosis: Diagnosis) -> list[str]:
-    """Say what a plain start rests on. A quorum has every acknowledged write only if its disks are the current ones."""
-    lines = [_("none (a quorum starts on its own data, {condition})", condition=CONDITION)]
-    unread = [member.label for member in diagnosis.voters if not member.host or not survey.accessible_node(member.host)]
-    if unread:
-        lines.append(_("If the cluster went on with only {hosts}, those writes are lost.", hosts=", ".join(unread)))
-    return lines
 
 
 def _describe_returning_keys(loss: DataLoss, *, runs_undelete: bool) -> str:

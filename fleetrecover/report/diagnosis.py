@@ -1,6 +1,5 @@
 """The output of `diagnose` and `verify`, and of `recover` before its prompt: verdict, survivor, findings and plan."""
 
-from collections.abc import Sequence
 from dataclasses import replace
 
 from rich.console import Console
@@ -15,20 +14,21 @@ from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.endings.conclusion import (
     Conclusion,
 )
-from fleetrecover.endings.next import is_symptom, offers_restore
+from fleetrecover.endings.next import is_note, is_symptom, offers_restore
 from fleetrecover.endings.triage import Ending, as_fact, end_with_diagnosis
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, join_text, ngettext, pluralize
 from fleetrecover.next_steps import Advice
 from fleetrecover.planning.plan import Plan
-from fleetrecover.report.confirmation import print_summary
+from fleetrecover.report.confirmation import print_consequences, print_plan_headline
 from fleetrecover.report.console import (
     print_plan,
     print_survey_table,
+    print_verification,
     print_verification_checks,
 )
 from fleetrecover.report.ending import Details, print_ending, print_findings
-from fleetrecover.report.fit import WHOLE, Cut, list_finding_cuts, print_to_fit_screen
+from fleetrecover.report.fit import print_to_fit_screen
 from fleetrecover.report.overview import (
     COLOURS,
     describe_verdict,
@@ -57,10 +57,10 @@ def print_diagnosis(
     if advice is not None:
         ending = replace(ending, advice=advice)
 
-    def print_details(to: Console, cut: Cut) -> None:
+    def print_details(to: Console) -> None:
         to.print()
         if verbose:
-            _print_survey_and_choice(to, survey, diagnosis, cut)
+            _print_survey_and_choice(to, survey, diagnosis)
             return
         print_hosts(to, survey)
         has_facts = any((ending.findings, ending.warnings, ending.symptoms, ending.notes, ending.advice.facts))
@@ -75,46 +75,31 @@ def print_verified_cluster(out: Console, survey: Survey, conclusion: Conclusion,
     """Print the result of `verify`: a diagnosis that has the checks in place of the hosts."""
     diagnosis, verification = conclusion.diagnosis, conclusion.verification
 
-    def print_details(to: Console, cut: Cut) -> None:
+    def print_details(to: Console) -> None:
         recovers = diagnosis.remedy not in (Remedy.NONE, Remedy.BLOCKED)
-        print_verification_checks(to, verification, brief=cut.nodes, recovers=recovers, advise=verbose)
+        print_verification(to, verification, verbose=verbose, recovers=recovers)
+        caveats = tuple(check for check in verification.checks if check.status == "ok" and check.has_caveat)
+        if not verbose:
+            print_verification_checks(to, replace(verification, checks=caveats))
 
     ending = end_with_diagnosis(survey, diagnosis, verbose=verbose)
-    _print_with_verdict(out, survey, diagnosis, ending, print_details, [] if verbose else [Cut(nodes=True)])
+    _print_with_verdict(out, survey, diagnosis, ending, print_details)
 
 
-def _print_with_verdict(
-    out: Console, survey: Survey, diagnosis: Diagnosis, ending: Ending, details: Details, cuts: Sequence[Cut] = ()
-) -> None:
+def _print_with_verdict(out: Console, survey: Survey, diagnosis: Diagnosis, ending: Ending, details: Details) -> None:
     ending = replace(ending, cause=describe_verdict(survey, diagnosis, ending.cause))
-    print_ending(out, ending, style=f"bold {COLOURS[diagnosis.verdict]}", details=details, cuts=cuts)
+    print_ending(out, ending, style=f"bold {COLOURS[diagnosis.verdict]}", details=details)
     if diagnosis.verdict is Verdict.HEALTHY and not ending.advice:
         out.print()
         print_wrapped(out, _("Nothing to do."))
 
 
-def print_full_diagnosis(
-    out: Console, survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding], cut: Cut
-) -> None:
-    """Print the diagnosis in full: the verdict, every column, the reasons for the survivor, and the findings."""
-    print_verdict(out, survey, diagnosis)
-    _print_survey_and_choice(out, survey, diagnosis, cut)
-    _print_findings_within(out, findings, cut)
-
-
-def _print_survey_and_choice(out: Console, survey: Survey, diagnosis: Diagnosis, cut: Cut) -> None:
-    if not cut.nodes:
-        print_survey_table(out, survey, full=False, narrow=cut.columns)
-        out.print()
+def _print_survey_and_choice(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
+    print_survey_table(out, survey, full=False)
+    out.print()
     if diagnosis.choice is not None and should_show_survivor(diagnosis):
-        lines = describe_survivor_choice(diagnosis.choice, diagnosis.remedy)
-        for line in lines[:1] if cut.reasons else lines:
+        for line in describe_survivor_choice(diagnosis.choice, diagnosis.remedy):
             print_wrapped(out, line, then="  ")
-
-
-def _print_findings_within(out: Console, findings: Sequence[Finding], cut: Cut) -> None:
-    shown = len(findings) - cut.findings
-    print_findings(out, findings[:shown], findings[shown:])
 
 
 def describe_survivor_choice(choice: Choice, remedy: Remedy) -> list[str]:
@@ -177,7 +162,8 @@ def _is_relevant_to_plan(finding: Finding) -> bool:
     """Return whether to show a finding above the prompt: an error, or a warning about more than the outage itself."""
     declared = finding_type_of(finding.code)
     is_outage = (declared.needs_repair and not finding.waits) or finding.code == CRASH_LOOP.code
-    return finding.severity is Severity.ERROR or (finding.severity is Severity.WARNING and not is_outage)
+    is_other_warning = finding.severity is Severity.WARNING and not is_outage and not is_note(finding)
+    return finding.severity is Severity.ERROR or is_other_warning
 
 
 def print_plan_for_confirmation(
@@ -185,7 +171,9 @@ def print_plan_for_confirmation(
 ) -> None:
     """Print what the operator confirms. `verbose` adds the full diagnosis and every step with its commands."""
     if verbose:
-        print_full_diagnosis(out, survey, diagnosis, merge_similar_findings(diagnosis.findings), WHOLE)
+        print_verdict(out, survey, diagnosis)
+        _print_survey_and_choice(out, survey, diagnosis)
+        print_findings(out, merge_similar_findings(diagnosis.findings))
         print_plan(out, survey, diagnosis, plan)
         out.print()
     relevant = [] if verbose else list(filter(_is_relevant_to_plan, diagnosis.findings))
@@ -196,8 +184,10 @@ def print_plan_for_confirmation(
         findings = [each for each in findings if each.code != SIDE_GIVEN_UP.code]
     findings = merge_similar_findings([each if offers_restore(each) else as_fact(each) for each in findings])
 
-    def show(to: Console, cut: Cut) -> None:
-        _print_findings_within(to, findings, cut)
-        print_summary(to, survey, diagnosis, plan, verbose=verbose)
+    def show(to: Console, cut: int) -> None:
+        shown = len(findings) - cut
+        print_plan_headline(to, survey, diagnosis, plan)
+        print_findings(to, findings[:shown], findings[shown:])
+        print_consequences(to, survey, diagnosis, plan, verbose=verbose)
 
-    print_to_fit_screen(out, show, list_finding_cuts(findings, WHOLE))
+    print_to_fit_screen(out, show, findings)

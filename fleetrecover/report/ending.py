@@ -1,7 +1,7 @@
 """Print the end of a command: its cause, the facts, and the next steps."""
 
-from collections.abc import Callable, Iterable, Sequence
-from itertools import chain, zip_longest
+from collections.abc import Callable, Sequence
+from itertools import zip_longest
 
 from rich.console import Console
 
@@ -10,34 +10,31 @@ from fleetrecover.diagnosis.merging import describe_finding
 from fleetrecover.endings.triage import Ending
 from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
 from fleetrecover.next_steps import Advice
-from fleetrecover.report.fit import WHOLE, Cut, format_severity_counts, list_finding_cuts, print_to_fit_screen
+from fleetrecover.report.fit import format_severity_counts, print_to_fit_screen
 from fleetrecover.report.tables import print_instructions, print_wrapped
 
-Details = Callable[[Console, Cut], None]
+Details = Callable[[Console], None]
 
 
-def print_ending(
-    out: Console, ending: Ending, *, style: str = "", details: Details | None = None, cuts: Iterable[Cut] = ()
-) -> None:
-    """Print an ending. `details` prints the command's own facts, such as its table, and `cuts` are its shorter forms.
+def print_ending(out: Console, ending: Ending, *, style: str = "", details: Details | None = None) -> None:
+    """Print an ending. `details` prints the command's own facts, such as its table.
 
-    On a small terminal the warnings give way after those cuts. The cause, the errors and the next steps never do.
+    On a small terminal the warnings give way. The cause, the errors and the next steps never do.
     """
-    forms = [WHOLE, *cuts]
 
-    def show(to: Console, cut: Cut) -> None:
+    def show(to: Console, cut: int) -> None:
         if ending.cause:
             print_wrapped(to, ending.cause, then="  ", style=style)
         if details is not None:
-            details(to, cut)
-        shown = len(ending.warnings) - cut.findings
+            details(to)
+        shown = len(ending.warnings) - cut
         hidden = [*ending.warnings[shown:], *ending.notes]
         print_findings(to, [*ending.findings, *ending.warnings[:shown]], hidden, len(ending.symptoms))
         for fact in ending.advice.facts:
             print_wrapped(to, fact, then="  ")
         print_next_steps(to, ending.advice)
 
-    print_to_fit_screen(out, show, chain(forms[1:], list_finding_cuts(ending.warnings, forms[-1])))
+    print_to_fit_screen(out, show, ending.warnings)
 
 
 def print_next_steps(out: Console, advice: Advice) -> None:

@@ -1,8 +1,7 @@
 """Shorten output to fit the terminal, dropping the least important parts first."""
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Sequence
 
 from rich.cells import cell_len
 from rich.console import Console
@@ -16,48 +15,24 @@ BESIDES = 3
 _NOUNS = {Severity.ERROR: "error", Severity.WARNING: "warning", Severity.INFO: "note"}
 
 
-@dataclass(frozen=True)
-class Cut:
-    """The parts to omit for lack of space. `findings` counts from the last, least severe one."""
+def print_to_fit_screen(out: Console, show: Callable[[Console, int], None], findings: Sequence[Finding]) -> None:
+    """Call `show` with the number of last `findings` that it has to hide to fit the screen.
 
-    columns: bool = False
-    findings: int = 0
-    steps: bool = False
-    reasons: bool = False
-    nodes: bool = False
-
-
-WHOLE = Cut()
+    An error is never hidden, and a file or pipe gets every finding.
+    """
+    hidden, most = 0, sum(finding.severity is not Severity.ERROR for finding in findings)
+    while out.is_terminal and hidden < most and _count_screen_rows(out, show, hidden) > out.height - BESIDES:
+        hidden += 1
+    show(out, hidden)
 
 
-def print_to_fit_screen(out: Console, show: Callable[[Console, Cut], None], cuts: Iterator[Cut]) -> None:
-    """Print the first form that fits the screen, or else the shortest. A file or pipe gets the full form."""
-    cut = WHOLE
-    if out.is_terminal:
-        room = out.height - BESIDES
-        while _count_screen_rows(out, lambda to, cut=cut: show(to, cut)) > room:  # type: ignore[misc]
-            shorter = next(cuts, None)
-            if shorter is None:
-                break
-            cut = shorter
-    show(out, cut)
-
-
-def _count_screen_rows(out: Console, show: Callable[[Console], None]) -> int:
+def _count_screen_rows(out: Console, show: Callable[[Console, int], None], hidden: int) -> int:
     """Return the number of screen rows that the output takes."""
     with out.capture() as captured:
-        show(out)
+        show(out, hidden)
     # A command can be longer than a line, and the terminal wraps it.
     lines = Text.from_ansi(captured.get()).plain.splitlines()
     return sum(max(-(-cell_len(line) // out.width), 1) for line in lines)
-
-
-def list_finding_cuts(findings: Sequence[Finding], cut: Cut, least: Severity = Severity.WARNING) -> Iterator[Cut]:
-    """Yield cuts that omit one more finding each, starting from the last, up to and including the severity `least`."""
-    order = (Severity.INFO, Severity.WARNING, Severity.ERROR)
-    gone = sum(order.index(finding.severity) <= order.index(least) for finding in findings)
-    for count in range(1, gone + 1):
-        yield replace(cut, findings=count)
 
 
 def format_severity_counts(findings: Sequence[Finding]) -> str:

@@ -10,7 +10,8 @@ from xml.etree.ElementTree import Element, SubElement, tostring
 from fleetrecover.language import _, pluralize
 from fleetrecover.language.pages import translate_page
 from fleetrecover.report import losses, sessions
-from fleetrecover.report.outcomes import format_check_counts, format_check_status, format_outcome
+from fleetrecover.report.headline import build_headline
+from fleetrecover.report.outcomes import format_check_counts, format_check_status
 from fleetrecover.report.summary import build_run_summary, list_remaining_backups
 from fleetrecover.report.svg import draw_members_before_after, draw_timeline
 from fleetrecover.report.timeline import Session, StepRecord, Timeline
@@ -62,10 +63,8 @@ def render_html(story: Timeline) -> str:
     SubElement(head, "style").text = STYLE
     body = SubElement(page, "body")
     SubElement(body, "h1").text = _("Cluster {cluster}, run {run}", cluster=story.cluster, run=story.run)
-    lead = SubElement(body, "p", {"class": "lead"})
-    lead.text = "Outcome: "
-    style = "bad" if story.outcome not in GOOD else "doubt" if story.member_shortfall_text else "ok"
-    SubElement(lead, "span", {"class": style}).text = format_outcome(story.outcome) + story.member_shortfall_text
+    style = "bad" if story.result not in GOOD else "doubt" if story.member_shortfall_text else "ok"
+    SubElement(body, "p", {"class": f"lead {style}"}).text = build_headline(story)
     _add_summary(body, story)
     for number, session in enumerate(story.sessions, 1):
         _add_session(body, session, number, len(story.sessions))
@@ -81,7 +80,7 @@ def render_html(story: Timeline) -> str:
 
 def _add_summary(body: Element, story: Timeline) -> None:
     """Add the summary, the diagrams and the list of backups."""
-    _add_name_value_table(body, [(title, text) for title, text in build_run_summary(story) if title != "outcome"])
+    _add_name_value_table(body, build_run_summary(story))
     draw_members_before_after(body, story)
     if any(session.acts for session in story.sessions):
         SubElement(body, "h2").text = _("Timeline")

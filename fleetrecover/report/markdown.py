@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from fleetrecover.report import losses, sessions
+from fleetrecover.report.headline import build_headline
 from fleetrecover.report.outcomes import format_check_counts, format_check_status
 from fleetrecover.report.summary import build_run_summary, list_remaining_backups
 from fleetrecover.report.timeline import Session, Timeline
@@ -28,7 +29,7 @@ def escape_markdown(text: str) -> str:
 
 def _render_report_lines(story: Timeline) -> Iterator[str]:
     yield f"# Cluster {escape_markdown(story.cluster)}, run {escape_markdown(story.run)}"
-    yield ""
+    yield from ("", escape_markdown(build_headline(story)), "")
     yield from _render_list(build_run_summary(story))
     for number, session in enumerate(story.sessions, 1):
         yield from _render_session(session, number, len(story.sessions))

@@ -8,7 +8,9 @@ clusters and written once, in a fixed order, after its HELP and TYPE.
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from fleetrecover.checks.cluster_row import count_voters, first_certificate_expiry
 from fleetrecover.checks.table import CheckReport
+from fleetrecover.cluster.symptoms import database_quota, database_size
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.util.timestamps import parse_iso_timestamp
@@ -20,12 +22,17 @@ _HELP = {
     "fleetrecover_check_passed": "1 for each check that found nothing wrong.",
     "fleetrecover_check_findings": "Findings by host (empty: of the whole cluster), check and severity.",
     "fleetrecover_check_timestamp_seconds": "When the cluster was looked at, seconds since the epoch.",
+    "fleetrecover_members": "The number of voting members.",
+    "fleetrecover_members_healthy": "The number of voting members that answered a linearizable read.",
     "fleetrecover_host_reachable": "1 if the host let us in.",
     "fleetrecover_host_healthy": "1 if its etcd answered a linearizable read.",
+    "fleetrecover_host_etcd_info": "1, with the version of the host's running etcd as a label.",
     "fleetrecover_host_clock_offset_seconds": "By how much the host's clock is ahead of this machine's.",
     "fleetrecover_certificate_not_after_seconds": "When the first of the host's certificates expires, seconds since the epoch.",
     "fleetrecover_data_free_bytes": "Free bytes on the filesystem of the host's data.",
-    "fleetrecover_data_size_bytes": "Bytes of the host's data.",
+    "fleetrecover_data_size_bytes": "Bytes of the host's data directory, with its preallocated WAL files.",
+    "fleetrecover_database_size_bytes": "Bytes of the host's database, which count against the quota.",
+    "fleetrecover_database_quota_bytes": "The size of the database at which the host's etcd rejects writes.",
     "fleetrecover_snapshot_newest_timestamp_seconds": "When the host's newest intact snapshot was taken.",
     "fleetrecover_trial_ok": "1 if `check --trial` restored and started the latest snapshot, 0 if it failed or could not run.",
     "fleetrecover_trial_timestamp_seconds": "When the trial was made, seconds since the epoch.",
@@ -55,6 +62,9 @@ class Metrics:
             self._set_sample("check_passed", float(each.ok), cluster=cluster, check=each.check.name)
             for severity, host in [(found.severity, found.node or "") for found in each.findings]:
                 self._count_finding(cluster, host, each.check.name, severity)
+        members, healthy = count_voters(report)
+        self._set_sample("members", members, cluster=cluster)
+        self._set_sample("members_healthy", healthy, cluster=cluster)
         self._add_host_samples(report, cluster)
         if (trial := report.trial) is not None:
             values = {
@@ -65,8 +75,7 @@ class Metrics:
                 "trial_duration_seconds": trial.seconds,
             }
             for name, value in values.items():
-                if value is not None:
-                    self._set_sample(name, value, cluster=cluster)
+                self._set_sample(name, value, cluster=cluster)
 
     def add_failure(self, cluster: str, exit_code: int) -> None:
         """Add the samples of a cluster that could not be checked."""
@@ -74,17 +83,20 @@ class Metrics:
         self._set_sample("check_exit_code", exit_code, cluster=cluster)
 
     def _add_host_samples(self, report: CheckReport, cluster: str) -> None:
-        for node in report.observed.survey.nodes:
-            self._set_sample("host_reachable", float(node.reachable), cluster=cluster, host=node.name)
-            self._set_sample("host_healthy", float(node.is_healthy), cluster=cluster, host=node.name)
-            ends = [found for each in node.certificates if (found := parse_iso_timestamp(each.not_after)) is not None]
-            if node.clock_offset is not None:
-                self._set_sample("host_clock_offset_seconds", node.clock_offset, cluster=cluster, host=node.name)
-            if ends:
-                self._set_sample("certificate_not_after_seconds", min(ends), cluster=cluster, host=node.name)
+        survey = report.observed.survey
+        for node in survey.nodes:
+            labels = {"cluster": cluster, "host": node.name}
+            self._set_sample("host_reachable", float(node.reachable), **labels)
+            self._set_sample("host_healthy", float(node.is_healthy), **labels)
+            self._set_sample("host_clock_offset_seconds", node.clock_offset, **labels)
+            self._set_sample("certificate_not_after_seconds", first_certificate_expiry(node), **labels)
+            self._set_sample("database_size_bytes", database_size(node), **labels)
+            self._set_sample("database_quota_bytes", database_quota(survey, node), **labels)
+            if node.status is not None:
+                self._set_sample("host_etcd_info", 1, **labels, version=node.status.version)
             if node.data is not None and node.data.exists:
-                self._set_sample("data_free_bytes", node.data.free, cluster=cluster, host=node.name)
-                self._set_sample("data_size_bytes", node.data.size, cluster=cluster, host=node.name)
+                self._set_sample("data_free_bytes", node.data.free, **labels)
+                self._set_sample("data_size_bytes", node.data.size, **labels)
         for seen in report.observed.snapshots:
             if seen.taken is not None and seen.whole:
                 self._set_sample("snapshot_newest_timestamp_seconds", seen.taken, cluster=cluster, host=seen.node)
@@ -94,8 +106,10 @@ class Metrics:
         family = self._samples["fleetrecover_check_findings"]
         family[labels] = family.get(labels, 0) + 1
 
-    def _set_sample(self, name: str, value: float, **labels: str) -> None:
-        self._samples[f"fleetrecover_{name}"][_to_label_pairs(labels)] = value
+    def _set_sample(self, name: str, value: float | None, **labels: str) -> None:
+        """Set a sample. An unknown value has none."""
+        if value is not None:
+            self._samples[f"fleetrecover_{name}"][_to_label_pairs(labels)] = value
 
     def render(self) -> str:
         return "".join(f"{line}\n" for line in self._render_lines())

@@ -9,6 +9,7 @@ from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.histories import find_recoveries_that_lost_writes
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.symptoms import database_quota, database_size
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.endings.conclusion import REFUSED, find_blocking_cause
 from fleetrecover.endings.triage import end_with_diagnosis
@@ -122,7 +123,10 @@ def print_hosts(out: Console, survey: Survey) -> None:
     print_table(
         out,
         _COLUMNS,
-        [Row((node.name, _describe_etcd_state(survey, node), *_build_data_cells(node))) for node in survey.nodes],
+        [
+            Row((node.name, _describe_etcd_state(survey, node), *_build_data_cells(survey, node)))
+            for node in survey.nodes
+        ],
     )
 
 
@@ -148,12 +152,26 @@ def describe_unknown_runtime(node: NodeFacts) -> str:
     return {TOO_SLOW: _("listing timed out"), TOO_LARGE: _("answer too large")}.get(kind, _("runtime not responding"))
 
 
-def _build_data_cells(node: NodeFacts) -> tuple[str, str, str, str]:
+def format_database_size(size: int | None, quota: int | None = None) -> str:
+    """Format a database's size in bytes, beside its quota if it has one.
+
+    >>> format_database_size(204_800, 2**31), format_database_size(1_500_000_000), format_database_size(None)
+    ('0.2/2,147 MB', '1,500 MB', '-')
+    """
+    if size is None:
+        return "-"
+    # A new database has 0.02 MB, and must not look empty.
+    used = f"{size / 1e6:,.0f}" if size >= 10_000_000 else f"{max(size / 1e6, 0.1):.1f}"
+    return f"{used} MB" if quota is None else f"{used}/{quota / 1e6:,.0f} MB"
+
+
+def _build_data_cells(survey: Survey, node: NodeFacts) -> tuple[str, str, str, str]:
     """Return the cells DATA, TERM, INDEX and REVISION."""
     revision = node.status.revision if node.status else node.db.revision if node.db else "-"
-    size = f"{node.data.size / 1e6:,.0f} MB" if node.data is not None and node.data.has_member else "-"
+    known = database_size(node)
+    size = format_database_size(known, database_quota(survey, node))
     if node.log is not None:
-        return size, str(node.log.last.term), str(node.log.last.index), str(revision)
+        return _("unknown") if known is None else size, str(node.log.last.term), str(node.log.last.index), str(revision)
     problem = node.log_problem
     state = size if problem is None else _WAL_PROBLEMS.get(problem.kind, _("unknown"))
     return _("WAL missing") if state == "empty" and node.db else state, "-", "-", str(revision)

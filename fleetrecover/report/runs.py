@@ -12,9 +12,11 @@ lazy from fleetrecover.records.journal import PastRun
 _RUN_COLUMNS = (
     Column(_("run")),
     Column(_("command"), 1),
-    Column(_("started (UTC)"), 2),
+    Column(_("method"), 2),
     Column(_("outcome"), 1),
     Column(_("survivor"), 3),
+    Column(_("backups"), 4, droppable=True),
+    Column(_("started (UTC)"), 5, droppable=True),  # the id has it too
 )
 
 
@@ -25,17 +27,19 @@ def print_runs(out: Console, runs: Sequence[PastRun]) -> None:
             (
                 r.run,
                 r.command,
-                format_journal_time(r.started),
+                r.method or "",
                 format_run_outcome(r),
                 r.survivor or "",
+                _("deleted") if r.cleaned else "",
+                format_journal_time(r.started),
                 r.cluster,
                 format_journal_time(r.ended or ""),
             )
         )
         for r in runs
     ]
-    cluster = Column(_("cluster"), 4, droppable=len({run.cluster for run in runs}) == 1)
-    print_table(out, (*_RUN_COLUMNS, cluster, Column(_("ended (UTC)"), 5, droppable=True)), rows)
+    cluster = Column(_("cluster"), 6, droppable=len({run.cluster for run in runs}) == 1)
+    print_table(out, (*_RUN_COLUMNS, cluster, Column(_("ended (UTC)"), 7, droppable=True)), rows)
     if not rows:
         out.print(_("This workstation has no runs."))
 
@@ -50,11 +54,11 @@ def format_journal_time(at: str) -> str:
 
 
 def format_run_outcome(run: PastRun) -> str:
-    if run.outcome is None:
+    if run.result is None:
         return _("unfinished")
     of = (
         _(" ({members} of {total})", members=run.members[0], total=run.members[1])
         if run.members and run.members[0] < run.members[1]
         else ""
     )
-    return format_outcome(run.outcome) + of
+    return format_outcome(run.result) + of

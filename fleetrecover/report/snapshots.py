@@ -13,7 +13,6 @@ from fleetrecover.records.documents import SCHEMA, checks_document, losses_field
 from fleetrecover.report.confirmation import print_restore_summary
 from fleetrecover.report.console import print_run_commands, print_run_durations, print_stages, print_verification
 from fleetrecover.report.ending import print_ending
-from fleetrecover.report.fit import Cut
 from fleetrecover.report.losses import print_leased_keys, print_plan_losses
 from fleetrecover.report.tables import Column, Row as TableRow, print_table, print_wrapped
 from fleetrecover.report.terminal import translate_and_escape
@@ -21,6 +20,7 @@ from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.snapshots.findings import describe_unknown_order
 from fleetrecover.snapshots.latest import find_latest
+from fleetrecover.snapshots.names import parse_exact_time
 from fleetrecover.snapshots.prune import PERIOD, group_by_point_in_time
 lazy from fleetrecover.facts import Survey
 lazy from fleetrecover.flows.restore.run import RestoreReport
@@ -81,7 +81,7 @@ _CATALOGUE = (
 )
 _BRIEF = (
     Column(_("name")),
-    Column(_("taken (UTC)"), 2, droppable=True),
+    Column(_("taken (UTC)"), 2),
     Column(_("would lose"), 1),
     Column(_("nodes"), 3, droppable=True),
     Column("revision", 4, droppable=True),
@@ -96,7 +96,7 @@ _UNKNOWN_MEMBERS = _("none of its members is known here")
 def print_catalogue(out: Console, catalogue: Catalogue, *, verbose: bool = True) -> None:
     """Print one row per distinct snapshot, under its first name. Names are never truncated.
 
-    Without `verbose`, a row is a point in time, and has only the columns that fit one line.
+    Without `verbose`, a row is a point in time, and has only the main columns.
     """
     if verbose:
         print_table(out, _CATALOGUE, [_build_full_table_row(row) for row in catalogue.rows])
@@ -170,6 +170,9 @@ def _build_brief_table_row(row: SnapshotRow) -> TableRow:
     notes = [] if row.state is SnapshotState.WHOLE else [state, *filter(None, [row.first_copy.reason])]
     if row.is_from_other_cluster:
         notes.append(_UNKNOWN_MEMBERS)
+    # On an idle cluster, a snapshot that the operator has named has the content of the scheduled ones.
+    if named := [other for other in row.names[1:] if parse_exact_time(other) is None]:
+        notes.append(_("also called {names}", names=", ".join(named)))
     notes += _describe_kept_copies(row)
     cells = (name, f"{row.time:%Y-%m-%d %H:%M}", loss, nodes, revision, size)
     return TableRow(cells, {0: _COLOURS[row.state]}, join_text("; ", notes))
@@ -322,7 +325,7 @@ def print_restore_result(out: Console, report: RestoreReport, *, verbose: bool =
     if report.kubernetes.down_servers and not report.lacks_members:
         result = _("etcd is restored, but {fault}.", fault=report.kubernetes.down_servers[0].message)
 
-    def print_details(to: Console, __: Cut) -> None:
+    def print_details(to: Console) -> None:
         print_verification(to, report.verification, verbose=verbose, dead=report.plan.dead)
         if verbose and report.trial is not None:
             tested = _(

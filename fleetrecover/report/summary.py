@@ -5,7 +5,6 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from fleetrecover.language import _, format_text, join_text
-from fleetrecover.report.outcomes import format_outcome
 from fleetrecover.report.timeline import Session, Timeline, build_restore_rows
 from fleetrecover.survivor.choice import CONDITION
 from fleetrecover.survivor.loss import LossWindow
@@ -28,7 +27,6 @@ def build_run_summary(story: Timeline) -> list[tuple[str, str]]:
     first = next((each for each in story.sessions if each.diagnosis and not each.restore), None)
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
     rows = [
-        (_("outcome"), format_outcome(story.outcome) + story.member_shortfall_text),
         *build_restore_rows(story),
         (_("survivor"), format_text("{}: {}", choice["name"], choice.get("why") or "") if choice.get("name") else ""),
         (_("what may be lost"), _summarize_data_loss(choice, first.diagnosis) if first is not None else ""),
@@ -152,7 +150,7 @@ def _last_report(story: Timeline) -> Mapping[str, Any]:
 
 def list_remaining_backups(story: Timeline) -> list[tuple[str, str]]:
     """Return (node, backup) pairs for the data and containers that remain; empty after an undo or clean."""
-    if story.outcome in ("undone", "cleaned"):
+    if story.result == "undone" or story.cleaned:
         return []
     data: list[tuple[str, str]] = []
     fenced: dict[str, set[str]] = {}
@@ -183,20 +181,36 @@ def list_members_before_after(story: Timeline) -> tuple[list[tuple[str, str, boo
     nodes = (first.diagnosis.get("nodes") or ()) if first is not None else ()
     report = _last_report(story)
     voters = [str(name) for name in report.get("members") or ()]
-    before = [(str(node.get("name")), *_describe_node_state(node)) for node in nodes]
-    names = dict.fromkeys([*(name for name, *__ in before), *voters])
-    after = (
-        [(name, _("voter") if name in voters else _("no member"), name in voters) for name in names] if voters else []
-    )
+    without_data = find_hosts_without_data(first.diagnosis) if first is not None else set()
+    before = [(str(node.get("name")), *_describe_node_state(node, without_data)) for node in nodes]
+    after = []
+    for name in dict.fromkeys([*(name for name, *__ in before), *voters]) if voters else ():
+        absent = _("rejoined later") if name in story.rejoined else _("no member")
+        after.append((name, _("voter") if name in voters else absent, name in voters))
     return before, after
 
 
-def _describe_node_state(node: Mapping[str, Any]) -> tuple[str, bool]:
-    etcd, log = node.get("etcd") or {}, node.get("log")
+def find_hosts_without_data(diagnosis: Mapping[str, Any]) -> set[str]:
+    """Return the hosts of a journal's diagnosis that had none of the cluster's data.
+
+    A wiped member that has started again has a WAL, but only that of a new member.
+    """
+    hosts = {each.get("node") for each in diagnosis.get("findings") or () if each.get("code") == "newborn"}
+    for node in diagnosis.get("nodes") or ():
+        is_seen = node.get("reachable") and not node.get("error") and not (node.get("etcd") or {}).get("version")
+        if is_seen and not node.get("log") and (node.get("revision") or 0) <= 1:
+            hosts.add(node.get("name"))
+    return hosts
+
+
+def _describe_node_state(node: Mapping[str, Any], without_data: set[str]) -> tuple[str, bool]:
+    etcd = node.get("etcd") or {}
     if not node.get("reachable"):
         return _("unreachable"), False
+    if node.get("name") in without_data:
+        return _("no data"), False
     if etcd.get("healthy"):
         return _("healthy"), True
     if etcd.get("version"):
         return _("no leader"), False
-    return (_("stopped, has data") if log else _("no data"), False)
+    return (_("unknown") if node.get("error") else _("stopped, has data"), False)

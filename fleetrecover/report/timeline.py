@@ -3,12 +3,12 @@
 A run can be started several times, because repeating the command resumes it. Each invocation is a session.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any
 
 from fleetrecover.language import _, format_text
-from fleetrecover.records.journal import OPERATOR, count_actual_and_expected
+from fleetrecover.records.journal import CLEAN, OPERATOR, count_actual_and_expected, find_cleaning_time, find_method
 from fleetrecover.report.outcomes import format_member_shortfall
 from fleetrecover.util.timestamps import format_utc_timestamp
 
@@ -81,6 +81,21 @@ class Timeline:
     run: str
     cluster: str
     sessions: tuple[Session, ...]
+    _: KW_ONLY
+    method: str | None = None
+    cleaned: str | None = None  # when its backups were deleted
+    rejoined: Mapping[str, str] = field(default_factory=dict)  # for a host that it left out, the run that added it
+
+    @property
+    def _last_own_session(self) -> Session | None:
+        """The last session but those of `clean`, unless the journal has no other."""
+        own = [each for each in self.sessions if each.command != CLEAN] or self.sessions
+        return own[-1] if own else None
+
+    @property
+    def result(self) -> str:
+        """The outcome for the cluster, which `clean` does not change."""
+        return self._last_own_session.outcome_text if self._last_own_session else self.outcome
 
     @property
     def outcome(self) -> str:
@@ -89,8 +104,8 @@ class Timeline:
 
     @property
     def member_shortfall_text(self) -> str:
-        """`(1 of 3 members)` if the last session ended without some of the hosts; else empty."""
-        report = self.sessions[-1].report if self.sessions else {}
+        """`(1 of 3 members)` if the run ended without some of the hosts; else empty."""
+        report = self._last_own_session.report if self._last_own_session else {}
         members, total = count_actual_and_expected(report) or (0, 0)
         return format_member_shortfall(members, total - members)
 
@@ -114,14 +129,15 @@ def build_restore_rows(story: Timeline) -> list[tuple[str, str]]:
     return rows
 
 
-def build_timeline(run: str, cluster: str, events: Iterable[Mapping[str, Any]]) -> Timeline:
+def build_timeline(run: str, cluster: str, events: Sequence[Mapping[str, Any]]) -> Timeline:
     """Build the timeline of these events. Events before the first `begin` form a session of their own."""
     sessions: list[list[Mapping[str, Any]]] = []
     for event in events:
         if event.get("event") == "begin" or not sessions:
             sessions.append([])
         sessions[-1].append(event)
-    return Timeline(run, cluster, tuple(_parse_session(part) for part in sessions))
+    parsed = tuple(_parse_session(part) for part in sessions)
+    return Timeline(run, cluster, parsed, method=find_method(events), cleaned=find_cleaning_time(events))
 
 
 def _parse_session(events: list[Mapping[str, Any]]) -> Session:
@@ -210,6 +226,9 @@ def timeline_document(story: Timeline) -> dict[str, Any]:
         "run": story.run,
         "cluster": story.cluster,
         "outcome": story.outcome,
+        "result": story.result,
+        "method": story.method,
+        "cleaned": story.cleaned,
         "sessions": [
             {
                 "begun": session.begun,

@@ -9,12 +9,13 @@ from typing import Any
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from fleetrecover.checks.cluster_row import ClusterRow, worst_exit_code
 from fleetrecover.checks.table import CheckReport
 from fleetrecover.checks.trial import SnapshotTrial
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Unreachable
-from fleetrecover.flows.check import ClusterRow, check_clusters_in_directory, worst_exit_code
+from fleetrecover.flows.check import check_clusters_in_directory
 from fleetrecover.model import Fleet
 from fleetrecover.report.metrics import Metrics
 from tests.checks.exposition import read
@@ -103,7 +104,7 @@ def test_check_all_has_a_row_for_each_inventory_even_an_invalid_one(run: Any, tm
     found = read(metrics.read_text())
     assert found["fleetrecover_check_exit_code", (("cluster", "b"),)] == 3
     code, out, _ = run("check", "--all", str(estate))
-    assert "0 of 2 clusters" in out.splitlines()[-1]
+    assert "0 of 2 clusters" in out.splitlines()[0]
 
 
 def test_a_duplicate_cluster_name_gets_its_own_error_row(tmp_path: Path) -> None:

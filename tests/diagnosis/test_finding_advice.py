@@ -132,6 +132,13 @@ def test_the_backups_of_one_run_are_one_finding() -> None:
     assert told.advice == "once the cluster is healthy and you no longer need the backups: `fleetrecover clean r1`"
 
 
+def test_the_run_that_an_undo_has_started_counts_as_part_of_the_undone_run() -> None:
+    part = replace(keep("r2"), manifest=replace(keep("r2").manifest, undoes="r1"))
+    seen = survey(*(node(n, log(n, [(2, 20)]), run_dirs=(keep("r1"), part)) for n in (1, 2, 3)))
+    [told] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "kept-data"]
+    assert told.message.startswith("run r1 left 12 MB") and "`fleetrecover clean --finished`" in told.advice
+
+
 def test_the_backups_of_several_runs_are_one_finding() -> None:
     diagnosis = diagnose(kept("r1", "r2", "r3"), RecoverOptions())
     [told] = [f for f in diagnosis.findings if f.code == "kept-data"]

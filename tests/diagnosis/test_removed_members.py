@@ -13,7 +13,7 @@ from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.records.journal import Journal
 from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.steps import OpenRun
-from fleetrecover.survivor.choice import CONDITION, ProofKind
+from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.util.run_names import parse_run_start_time
 from tests.planning.builders import plan_for_survey, stopped_survey, with_node
 
@@ -25,14 +25,11 @@ def two_of_three(**facts):
     return with_node(stopped_survey(3, 0, 1), "n2", **facts)
 
 
-def test_a_plain_start_names_its_condition_and_the_members_that_were_not_read():
+def test_a_plain_start_loses_nothing():
     survey = two_of_three()
     found = diagnose(survey, WITHOUT_N3)
-    result, unread = describe_data_loss(survey, found)
     assert found.remedy is Remedy.START
-    assert result.startswith("none") is True
-    assert CONDITION in result
-    assert "n3" in unread
+    assert describe_data_loss(survey, found) == ["none"]
 
 
 @pytest.mark.parametrize("survivor", [None, "n1"])

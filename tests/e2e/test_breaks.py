@@ -198,7 +198,7 @@ def test_a_missing_certificate_is_copied_and_an_empty_key_leaves_its_member_out(
         assert ran.code == 10, ran.err
         assert "Recovered: 2 of 3 members healthy" in ran.out
         assert "recovered (2 of 3)" in tool.run("runs").out
-        assert "recovered (2 of 3 members)" in tool.run("report", "--last").out
+        assert re.match(r"Recovered by .* \(2 of 3 members\)", tool.run("report", "--last").out)
         type_lines(ran.out)
         assert_brought_back(lab, tool, keys)
     finally:

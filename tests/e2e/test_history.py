@@ -103,13 +103,13 @@ def test_undelete_from_before_the_wal_is_refused_unless_a_snapshot_is_named(flee
     lab, tool = fleet(1, "3.5.16")
     written = lab.client().fill("/app/", 20)
     saved(tool, "old")
-    assert "the history reaches back at least 0.0 h, to snapshot old" in tool.run("check").out
+    assert "the history reaches back at least 0.0 h, to snapshot old" in tool.run("check", "-v").out
     before = lab.client().revision()
     lab.client().delete("/app/")
     lab.client().compact()
     saved(tool, "emptied")
     restored(tool, lab, "emptied", "--replace-living")
-    assert "starts a new one" in tool.run("check").out
+    assert "starts a new one" in tool.run("check", "-v").out
     lab.client().fill("/live/", 5)
     lab.client().delete("/live/")
 
@@ -166,9 +166,9 @@ def test_check_suggests_a_shorter_interval_once_the_wal_has_been_purged(fleet):
         lab.client().put("/filler", "x" * 1_000_000)
     lab.client().compact()
     lab.shell("etcd1", "rm /var/lib/etcd/member/wal/0000000000000000-*.wal")  # as etcd's purge does
-    assert "snapshot schedule --every 5m" in tool.run("check").out
+    assert "snapshot schedule --every 5m" in tool.run("check", "-v").out
     refused = tool.run("undelete", "--prefix", "/app/", "--at", str(before), "--yes", lab.name)
     assert refused.code == 20 and "old does not pair with the WAL" in refused.err
     assert typed(tool, lab, commands_in(refused.err)[-1])["created"] == 20
     saved(tool, "new")
-    assert "to snapshot new" in tool.run("check").out
+    assert "to snapshot new" in tool.run("check", "-v").out

@@ -33,7 +33,7 @@ def test_a_restore_and_a_lagging_survivor_name_the_lock_but_a_complete_survivor_
     lab.wipe("etcd3")
     lab.shell("etcd2", "docker rm etcd")
     complete = prompt("recover")
-    assert "provably complete" in complete and "Locks" not in complete
+    assert "Data loss: none" in complete and "Locks" not in complete
     lab.wipe("etcd2")
     assert named in prompt("recover") and "TTL is 3,000 s" in prompt("recover", "--method", "reset")
     assert "Leased keys: /jobs/leader" in tool.run("plan").out

@@ -59,7 +59,7 @@ def test_a_docker_group_login_recovers_without_sudo(fleet: Fleet, tmp_path: Path
     lab, tool = fleet(3)
     in_the_docker_group(lab, "nosudo")
     docker = logged_in_as(tool, tmp_path, 'user = "nosudo"')
-    assert "etcd3: the login user becomes root through `docker run`" in " ".join(docker.run("check").out.split())
+    assert "etcd3: the login user becomes root through `docker run`" in " ".join(docker.run("check", "-v").out.split())
     written = lose_two(lab)
     lab.kill_etcd("etcd1")
     assert docker.run("diagnose", "--json").document["nodes"][0]["root_through"] == "docker"

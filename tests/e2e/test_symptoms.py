@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.16"])
 def test_a_stalling_disk_is_named_with_its_flush_time_and_not_repaired(fleet, version):
     lab, tool = fleet(3, version)
-    assert "mean time of a flush: etcd1" in tool.run("check").out
+    assert "mean time of a flush: etcd1" in tool.run("check", "-v").out
     delay = "timeout 10 strace -qq -o /dev/null -f -p $(pgrep -x etcd) -e trace=fdatasync -e inject=fdatasync:delay_enter=6000000"
     lab.shell("etcd3", f"{delay} & sleep 1; docker exec etcd etcdctl put a b >/dev/null 2>&1; wait")
     slow = finding(tool, "slow-disk")

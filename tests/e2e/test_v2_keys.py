@@ -75,6 +75,6 @@ def test_a_salvage_without_a_snap_file_lists_the_v2_keys_that_it_loses(fleet, ke
     assert ran.code == 0 and lab.client().read("/app/") == written and ask_v2(lab, "GET", NETWORK) == 404, ran.err
     assert "Recovered" in ran.out and ("v2 " in prompt) == bool(keys)
     if keys:
-        assert "Removed: at least 3 v2 keys under /coreos.com/" in prompt and "provably complete" not in prompt
+        assert "Removed: at least 3 v2 keys under /coreos.com/" in prompt and "Data loss: none" not in prompt
         run = tool.run("report", "--last", "--json").document["run"]
         assert tool.run("clean", run, "--yes", lab.name).code == 20

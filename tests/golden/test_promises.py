@@ -59,7 +59,7 @@ def test_clean_finished_shows_everything_that_the_answer_removes(height: int) ->
             node.run_dirs[run] = replace(keep, finished=True, bytes=size * 10**6)
     told = said(fleet, "clean", "--finished", height=height)
     for run, size in runs.items():
-        assert f"run {run} on n1, n2, n3 ({3 * size}.0 MB)" in told
+        assert f"{run} on n1, n2, n3 ({3 * size}.0 MB)" in told
     assert "This frees 180.0 MB (60.0 MB on n1, 60.0 MB on n2, 60.0 MB on n3)" in told
 
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from fleetrecover.checks.cluster_row import ClusterRow
 from fleetrecover.cli import root
 from fleetrecover.cli.manpage import list_manual_entries
 from fleetrecover.cli.root import build_click_group
@@ -18,7 +19,6 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.flows import offline
-from fleetrecover.flows.check import ClusterRow
 from fleetrecover.flows.offline import SavedSurvey
 from fleetrecover.lab.drill import DrillResult
 from fleetrecover.lab.fleet import HostStatus, LabStatus
@@ -33,7 +33,7 @@ from fleetrecover.records.documents import (
 )
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import RecoveryReport, StepResult
-from fleetrecover.report.checks import clusters_document
+from fleetrecover.report.clusters import clusters_document
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.snapshots import prune_result_document, save_result_document, schedule_document
 from fleetrecover.shell.schedule import ScheduleStatus

@@ -1,51 +1,35 @@
-"""What `check` shows at 80, 100 and 160 columns: nothing wider than the screen, the answer right above the prompt."""
+"""What `check` shows at 80, 100 and 160 columns: nothing wider than the screen, and the answer first."""
 
 import pytest
 
 from fleetrecover.checks.table import ALL, run_all_checks
 from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Problem
-from fleetrecover.flows.check import ClusterRow
-from fleetrecover.report.checks import check_document, print_check_report, print_cluster_table
+from fleetrecover.report.checks import check_document, print_check_report
 from tests.checks.builders import asked, observed
 from tests.diagnosis.builders import healthy_survey, with_node_facts
 from tests.report.builders import Screen
 
 
 @pytest.mark.parametrize("width", [80, 100, 160])
-def test_each_check_has_one_line_and_the_verdict_and_failures_come_first(width: int) -> None:
+def test_the_answer_and_the_failures_come_first_and_only_verbose_lists_what_passed(width: int) -> None:
     seen = with_node_facts(healthy_survey(), "n2", clock_offset=90.0)
     screen = Screen(width)
     flush_times = {node.name: FlushTimes(100, 0.002, 0.008) for node in seen.nodes}
     report = run_all_checks(observed(seen, flush_times=flush_times), asked(seen, "n1"))
     print_check_report(screen.out, report)
     screen.check()
-    heads = [line for line in screen.lines if line.startswith(("ok ", "FAIL "))]
-    assert [line[5:] for line in heads] == ["clocks", *(check.title for check in ALL if check.title != "clocks")]
-    assert [line for line in heads if line.startswith("FAIL")] == ["FAIL clocks"]
-    assert screen.lines[0] == f"Cluster is healthy. 1 of {len(ALL)} checks failed."
-    assert "n1 may be taken down: 2 healthy voters of 3 are left" in " ".join(screen.text.split())
+    assert screen.lines[0].startswith("n1 may be taken down: 2 healthy voters of 3 are left")
+    assert f"Cluster is healthy. 1 of {len(ALL)} checks failed." in screen.lines
+    assert [line for line in screen.lines if line.startswith(("ok ", "FAIL "))] == ["FAIL clocks"]
     assert "n2's clock is 90.0 s ahead" in " ".join(screen.text.split())
     assert "Next: clocks: n2: correct it" in screen.text and "→" not in screen.text
-    fitted = Screen(width)
-    fitted.out.height = 24
-    print_check_report(fitted.out, report)
-    assert len(fitted.lines) <= 24 and fitted.lines[-1] == screen.lines[-1]
-
-
-@pytest.mark.parametrize("width", [80, 100, 160])
-def test_each_cluster_has_one_row(width: int) -> None:
-    rows = [
-        ClusterRow("a.toml", "alpha", 3, 0, "healthy"),
-        ClusterRow("b.toml", "beta", 3, 11, "quorum-lost", 4, 2, "none of 3 voters has a leader"),
-        ClusterRow("c.toml", "c", 0, 3, error="c.toml: [[hosts]] is missing"),
-    ]
-    screen = Screen(width)
-    print_cluster_table(screen.out, rows)
-    screen.check()
-    assert screen.lines[-1] == "1 of 3 clusters passed"
-    assert "c.toml: [[hosts]] is missing" in screen.text
-    assert "not checked" in screen.text
+    assert "2 notes hidden; check -v shows them." in screen.lines and "mean time of a flush" not in screen.text
+    verbose = Screen(width)
+    print_check_report(verbose.out, report, verbose=True)
+    heads = [line for line in verbose.lines if line.startswith(("ok ", "FAIL "))]
+    assert [line[5:] for line in heads] == ["clocks", *(check.title for check in ALL if check.title != "clocks")]
+    assert "mean time of a flush" in verbose.text and verbose.lines[-1] == screen.lines[-1]
 
 
 def test_no_check_is_ok_if_no_host_was_reachable() -> None:
@@ -55,7 +39,7 @@ def test_no_check_is_ok_if_no_host_was_reachable() -> None:
     screen = Screen(160)
     print_check_report(screen.out, run_all_checks(observed(seen)))
     assert not [line for line in screen.lines if line.startswith("ok ")]
-    assert "Unknown, because no host was reachable: " in screen.text
+    assert f"unknown {len(ALL) - 2} checks (not checked on n1, n2, n3)" in screen.lines
 
 
 def test_the_json_lists_the_hosts_that_a_check_could_not_see() -> None:
@@ -76,18 +60,18 @@ def test_a_check_that_skipped_a_host_is_unknown(whole_list: bool) -> None:
     report, screen = run_all_checks(observed(seen)), Screen(80)
     print_check_report(screen.out, report, verbose=whole_list)
     assert not [line for line in screen.lines if line.startswith("ok ")]
-    assert "clocks" in screen.text.partition("unknown ")[2]
+    assert f"unknown {'clocks' if whole_list else '13 checks'} (not checked on n3)" in screen.lines
     assert {each["name"]: each["status"] for each in check_document(report)["checks"]}["clock"] == "unknown"
 
 
-@pytest.mark.parametrize("height", [24, 99])
 @pytest.mark.parametrize(("mean", "mark"), [(0.009, "ok"), (0.077, "slow"), (0.3, "slow")])
-def test_a_disk_that_is_slower_than_etcd_needs_is_not_ok_and_fails_no_check(mean, mark, height) -> None:
+def test_a_disk_that_is_slower_than_etcd_needs_is_not_ok_and_fails_no_check(mean, mark) -> None:
     seen = healthy_survey()
     report = run_all_checks(observed(seen, flush_times={node.name: FlushTimes(100, mean, None) for node in seen.nodes}))
     screen = Screen(80)
-    screen.out.height = height
     print_check_report(screen.out, report)
-    assert f"{mark:4} speed of the disks" in screen.lines
+    assert [line for line in screen.lines if "speed of the disks" in line] == ["slow speed of the disks"] * (
+        mark == "slow"
+    )
     assert ("etcd needs under 10 ms" in " ".join(screen.text.split())) is (mark == "slow")
     assert report.exit_code == 0

@@ -117,8 +117,8 @@ def test_the_diagnosis_table_has_the_expected_rows_at_80_columns() -> None:
     assert screen.lines[0].startswith("Cluster fake: quorum-lost (")
     assert [re.split(r"  +", line) for line in screen.lines[table : table + 4]] == [
         ["NODE", "ETCD", "DATA", "TERM", "INDEX", "REVISION"],
-        ["n1", "exited", "1 MB", "2", "1003", "-"],
-        ["n2", "exited", "1 MB", "2", "1003", "-"],
+        ["n1", "exited", "unknown", "2", "1003", "-"],
+        ["n2", "exited", "unknown", "2", "1003", "-"],
         ["n3", "unreachable", "-", "-", "-", "-"],
     ]
 
@@ -229,7 +229,7 @@ def past(run: str, **more: object) -> PastRun:
         "survivor": "etcd1",
         "path": Path("x"),
     }
-    return PastRun(run=run, **(values | more))  # type: ignore[arg-type]
+    return PastRun(run=run, result=(values | more)["outcome"], **(values | more))  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("width", [80, 100, 160])

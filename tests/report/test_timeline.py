@@ -149,7 +149,7 @@ def test_a_recovery_of_one_member_of_three_is_not_green() -> None:
     check = {"name": "no force flag", "ok": True, "detail": "on no container; not known: etcd2, etcd3 were not reached"}
     report = {"members": ["etcd1"], "missing": ["etcd2", "etcd3"], "checks": [check]}
     story = build_timeline("r1", "prod", [begin(), event("end", outcome="recovered", report=report)])
-    assert '<span class="doubt">recovered (1 of 3 members)</span>' in render_html(story)
+    assert '<p class="lead doubt">Outcome: recovered (1 of 3 members).</p>' in render_html(story)
     assert '<td class="doubt">unknown</td>' in render_html(story)
     assert "recovered (1 of 3 members)" in markdown.render_markdown(story)
     assert "| unknown | no force flag |" in markdown.render_markdown(story)

@@ -158,17 +158,27 @@ def test_the_latest_is_intact_and_of_this_cluster() -> None:
     assert find_latest(make_catalogue([replace(FILES[0], foreign=True)]).rows) is None
 
 
-def test_on_a_terminal_each_point_in_time_has_one_line() -> None:
+def test_on_a_terminal_each_point_in_time_has_one_row() -> None:
     files = [
         found(f"etcd{node}", f"{PREFIX}2020-01-0{day}T00:00:0{node}Z", f"{day}{node}" * 32, 10 * day + node)
         for day in (1, 2)
         for node in (1, 2, 3)
     ]
-    out = Console(file=io.StringIO(), width=80)
+    out = Console(file=io.StringIO(), width=100)
     print_catalogue(out, make_catalogue(files, BEST), verbose=False)
     _title, newest, older, _measured = out.file.getvalue().splitlines()
     assert "2020-01-02T00:00:03Z (newest)" in newest
     assert "2020-01-01T00:00:03Z" in older
+
+
+def test_a_narrow_list_keeps_the_time_and_the_name_that_the_operator_gave() -> None:
+    names = (f"{PREFIX}2020-01-02T00:00:00Z.zip", "before-upgrade.zip")
+    files = [found("etcd1", name, "a" * 64, 10, mtime=1577923200.0 + at) for at, name in enumerate(names)]
+    files.append(found("etcd1", f"{PREFIX}2020-01-02T12:00:00Z.zip", "b" * 64, 20))
+    out = Console(file=io.StringIO(), width=80)
+    print_catalogue(out, make_catalogue(files, BEST), verbose=False)
+    text = out.file.getvalue()
+    assert all(name in text for name in names) and "2020-01-02 00:00" in text
 
 
 @pytest.mark.parametrize(

@@ -9,10 +9,12 @@ import typer
 from fleetrecover.cli.context import open_fleet, open_fleet_transport, print_json, print_message, settings
 from fleetrecover.errors import UsageError
 from fleetrecover.language import Ours, _, format_text
-lazy from fleetrecover.flows.check import check_cluster, check_clusters_in_directory, worst_exit_code
+lazy from fleetrecover.checks.cluster_row import worst_exit_code
+lazy from fleetrecover.flows.check import check_cluster, check_clusters_in_directory
 lazy from fleetrecover.flows.session import Environment
 lazy from fleetrecover.flows.snapshot_trial import try_latest_snapshot
-lazy from fleetrecover.report.checks import check_document, clusters_document, print_check_report, print_cluster_table
+lazy from fleetrecover.report.checks import check_document, print_check_report
+lazy from fleetrecover.report.clusters import advise_on_clusters, clusters_document, print_cluster_table
 lazy from fleetrecover.report.metrics import Metrics
 lazy from fleetrecover.util.files import write_private
 
@@ -91,7 +93,7 @@ def _check_all_clusters(directory: Path, prometheus: Path | None) -> int:
             metrics.add_failure(row.cluster, row.exit_code)
     _write_metrics_file(metrics.render(), prometheus)
     if settings.json:
-        print_json(clusters_document(rows))
+        print_json(clusters_document(rows), advise_on_clusters(rows))
     else:
         print_cluster_table(settings.out, rows)
     return worst_exit_code(rows)

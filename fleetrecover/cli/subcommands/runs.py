@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -20,7 +21,7 @@ from fleetrecover.cli.context import (
 )
 from fleetrecover.cli.params import PatroniPrimary, Yes
 from fleetrecover.errors import Degraded, FleetRecoverError, UsageError
-from fleetrecover.language import Ours, _, format_text, join_text, ngettext, pluralize
+from fleetrecover.language import Ours, _, join_text, ngettext, pluralize
 from fleetrecover.next_steps import Advice, NextStep, as_advice
 lazy from fleetrecover.cluster.options import Remedy
 lazy from fleetrecover.cluster.runs import closed_run_ids, run_by_id
@@ -41,6 +42,7 @@ lazy from fleetrecover.planning.undo.clean import (
 lazy from fleetrecover.records.documents import losses_field
 lazy from fleetrecover.records.journal import (
     find_journal_path,
+    find_runs_that_added_hosts,
     read_events,
     read_past_runs,
     runs_document,
@@ -129,7 +131,7 @@ def _print_undo_result(done: UndoReport) -> None:
     result, *facts = _describe_undo_result(done)
     ending = Ending(cause=result, advice=Advice(facts=tuple(facts)) + _advise_after_undo(done))
 
-    def print_details(to: Console, __: object) -> None:
+    def print_details(to: Console) -> None:
         if done.verification is not None:
             print_verification(to, done.verification, verbose=settings.verbose)
         print_kubernetes_health(to, done.kubernetes)
@@ -198,14 +200,19 @@ def clean(
         documents = list(map(_undo_report_document, done))
         print_json(documents[0] if wanted else {"schema": 1, "runs": documents}, advice)
         return
-    for each in done:
+    if done:
+        runs_text, freed = _name_or_count_runs(done), sum(each.bytes for each in done) / 1e6
         print_wrapped(
-            settings.out,
-            _("Deleted the backups of run {run}: {bytes:,.1f} MB freed.", run=each.run, bytes=each.bytes / 1e6),
+            settings.out, _("Deleted the backups of {runs}: {size:,.1f} MB freed.", runs=runs_text, size=freed)
         )
-    if not done:
+    else:
         print_wrapped(settings.out, _("Nothing to do: no finished or undone run has backups."))
     print_next_steps(settings.out, advice)
+
+
+def _name_or_count_runs(runs: Sequence[Any]) -> str:
+    """Name the run of one plan or report, or count those of several."""
+    return _("run {run}", run=runs[0].run) if len(runs) == 1 else pluralize(len(runs), "run")
 
 
 @contextmanager
@@ -261,6 +268,7 @@ def report(
     """Show what a run did, from this workstation's journal. Connects to no node."""
     journal = find_journal_path(_require_run_or_option(run, LAST if last else None, "--last"))
     story = timeline.build_timeline(journal.stem, journal.parent.name, read_events(journal, translatable=True))
+    story = replace(story, rejoined=find_runs_that_added_hosts(journal))
     for path, text in ((html, render_html), (markdown, render_markdown)):
         if path is not None:
             write_private(path, text(story))
@@ -299,7 +307,7 @@ def _build_undo_environment(
     agreed: dict[str, Any] = {}
 
     def confirm(survey: Any, plan: Any) -> None:
-        if len(runs_to_clean) < 2:  # the progress of several runs has no numbers, which would start again with each
+        if len(runs_to_clean) < 2:
             register_plan_with_live_view(plan)
         if plan.run in agreed and plan.frees.keys() <= agreed[plan.run].frees.keys():
             return  # else a node is back, whose backups have not been shown
@@ -319,7 +327,9 @@ def _build_undo_environment(
         if runs_to_clean:
             agreed.update({each.run: each for each in plans})
 
-    return UndoEnvironment(fleet, transport, settings.build_progress_reporter(fleet), confirm)
+    # The stages of several runs would only repeat the list above the prompt.
+    progress = settings.build_progress_reporter(fleet, stage_lines=len(runs_to_clean) < 2)
+    return UndoEnvironment(fleet, transport, progress, confirm)
 
 
 def _end_dry_run(plans: Sequence[Any], *, as_list: bool) -> None:
@@ -342,26 +352,25 @@ def _print_undo_plan(out: Any, survey: Any, plan: Any) -> None:
 
 
 def _print_clean_plans(out: Any, survey: Any, plans: Sequence[Any], losses: Sequence[str]) -> None:
-    """Print each run whose backups would be deleted, then the accepted losses and the total size."""
+    """Print what would be deleted in all, then each run, and the accepted losses."""
     total = Counter[str]()
     for plan in plans:
         total.update(plan.frees)
-        text = _(
-            "Delete the backups of run {run} on {hosts} ({size:,.1f} MB).",
-            run=plan.run,
-            hosts=", ".join(plan.frees),
-            size=plan.freed_bytes / 1e6,
-        )
-        print_wrapped(out, text, then="  ")
+    print_wrapped(
+        out, _("Delete the backups of {runs}. It cannot be undone.", runs=_name_or_count_runs(plans)), style="bold"
+    )
+    each = join_text(", ", (_("{size:,.1f} MB on {name}", size=size / 1e6, name=name) for name, size in total.items()))
+    print_wrapped(out, _("This frees {size:,.1f} MB ({hosts}).", size=total.total() / 1e6, hosts=each), then="  ")
+    for plan in plans:
+        if len(plans) > 1:
+            hosts, size = ", ".join(plan.frees), plan.freed_bytes / 1e6
+            print_wrapped(out, _("{run} on {hosts} ({size:,.1f} MB)", run=plan.run, hosts=hosts, size=size), first="  ")
         if settings.verbose:
             print_stages(out, plan.stages, commands_of=survey.fleet)
     for note in dict.fromkeys(note for plan in plans for note in plan.notes):
         print_wrapped(out, _("Note: {note}", note=note))
     for loss in losses:
         print_wrapped(out, _("WARNING: {warning}", warning=loss), style="bold red")
-    each = join_text(", ", (_("{size:,.1f} MB on {name}", size=size / 1e6, name=name) for name, size in total.items()))
-    sizes = format_text("{:,.1f} MB ({})", total.total() / 1e6, each)
-    print_wrapped(out, _("This frees {sizes}. It cannot be undone.", sizes=sizes), then="  ")
 
 
 def _undo_report_document(undo_report: Any) -> dict[str, Any]:

@@ -172,11 +172,12 @@ def remaining_backup_findings(survey: Survey) -> Iterator[Finding]:
         return
     names = ", ".join(node.name for node in survey.nodes if node.name in dict(kept))
     size = sum(run_dir.bytes + run_dir.elsewhere_bytes for __, run_dir in kept) / 1e6
-    who, word = (
-        (_("run {runs} left", runs=runs[0]), runs[0])
-        if len(runs) == 1
-        else (_("{count} finished runs left", count=len(runs)), "--finished")
+    # The run that an undo has started is a part of the undone run, and `runs` does not list it.
+    listed = sorted({run.undoes or run.id for run in list_runs(survey) if run.id in runs})
+    who = (
+        _("run {runs} left", runs=listed[0]) if len(listed) == 1 else _("{count} finished runs left", count=len(listed))
     )
+    word = runs[0] if len(runs) == 1 else "--finished"
     what = _("{size:,.0f} MB of backups", size=size) if size >= 1 else _("less than 1 MB of files")
     yield BACKUPS_REMAIN.build_finding(None, runs=who, what=what, names=names, clean=Ours(("clean", word)))
 

@@ -190,7 +190,7 @@ def wrong_file_owner_findings(survey: Survey, node: NodeFacts) -> Iterator[Findi
 
 
 LAST_WARNINGS = FindingType(
-    "etcd-warnings", Severity.WARNING, N_("{node}: etcd's last warnings: {warnings}"), degrades=False
+    "etcd-warnings", Severity.WARNING, N_("{node}: etcd's last warnings: {warnings}"), degrades=False, is_raw_log=True
 )
 
 

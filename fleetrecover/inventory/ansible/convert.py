@@ -18,6 +18,7 @@ from fleetrecover.inventory.ansible.ssh_options import SshOptions, parse_ssh_opt
 from fleetrecover.inventory.draft import (
     Draft,
     HostRow,
+    default_cluster_name,
     format_gateway,
     parse_ssh_port,
     renamed_host_notes,
@@ -179,7 +180,8 @@ def draft_from_ansible(
         )
     remarks += bastion.notes if bastion else []
     remarks += [note for host, row in zip(hosts, rows, strict=True) for note in renamed_host_notes(host.name, row.name)]
-    called, changed = sanitize_cluster_name(cluster or text_or_none(hosts[0].variables.get("cluster_name")), "etcd")
+    given = cluster or text_or_none(hosts[0].variables.get("cluster_name"))
+    called, changed = sanitize_cluster_name(given, default_cluster_name(rows))
     return Draft(
         called,
         tuple(rows),

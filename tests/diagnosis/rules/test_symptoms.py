@@ -63,7 +63,7 @@ def test_a_cause_with_a_symptom_degrades_and_gets_no_repair(serves, facts, named
     assert named in found.diagnosis.why
 
 
-def test_an_unhealthy_member_without_a_known_cause_shows_its_warnings_and_is_repaired():
+def test_an_unhealthy_member_without_a_known_cause_reports_its_warnings_and_is_repaired():
     symptoms = Symptoms(stops=2, warnings=("clock drift",))
     found = concluded(serves=False, symptoms=symptoms).diagnosis
     assert found.remedy is Remedy.REPAIR

@@ -24,6 +24,7 @@ from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.journal import Journal, summarize_journal
 from fleetrecover.records.saved_plan import SavedPlan, format_plan_file, read_plan
+from fleetrecover.report.runs import format_run_outcome
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish
 from tests.fakes.silent import Silent
@@ -204,7 +205,7 @@ def test_a_run_summary_counts_the_members_if_some_are_missing(tmp_path: Path) ->
 
     def told(**report: object) -> str:
         path.write_text(json.dumps({"event": "end", "outcome": "recovered", "report": report}) + "\n")
-        return summarize_journal(path).outcome_text
+        return format_run_outcome(summarize_journal(path))
 
     assert told(members=["etcd1"], missing=["etcd2", "etcd3"]) == "recovered (1 of 3)"
     assert told(members=["etcd1", "etcd2", "etcd3"], missing=[]) == "recovered"
