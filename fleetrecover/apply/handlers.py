@@ -31,6 +31,7 @@ RECOVER: Handlers = {
     s.UpdateMember: membership.update_member_peer_urls,
     s.DisarmAlarm: membership.disarm_alarm,
     s.FreeSpace: membership.free_database_space,
+    s.Defragment: membership.defragment_member,
     s.AddMember: membership.add_member,
     s.Join: membership.start_joiner,
     s.Promote: membership.promote_learner,

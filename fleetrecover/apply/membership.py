@@ -171,6 +171,10 @@ def compact_and_defragment(driver: Driver, step: s.Step, ctl: Etcdctl) -> int:
     """Compact and defragment the database behind `ctl`, and return its new size in bytes."""
     revision = driver.run_probe(step.node, ctl.query_status(insist=True)).header.revision
     driver.run_action(step, space.compact(ctl, revision))
+    return _defragment(driver, step, ctl)
+
+
+def _defragment(driver: Driver, step: s.Step, ctl: Etcdctl) -> int:
     compacted = driver.run_probe(step.node, ctl.query_status(insist=True))
     driver.run_action(step, space.require_space_to_defragment(step.data, compacted.db_size_in_use or compacted.db_size))
     driver.run_action(step, space.defragment(ctl))
@@ -183,19 +187,42 @@ def free_database_space(driver: Driver, step: s.FreeSpace) -> str:
     ctl = driver.etcdctl_for(step.node)
     size = compact_and_defragment(driver, step, ctl)
     if size >= step.quota > 0:
-        raise CommandFailed(
-            step.node,
-            _(
-                "the database still has {size:,.0f} MB, and its quota is {quota:,.0f} MB",
-                size=size / 1e6,
-                quota=step.quota / 1e6,
-            ),
-            exit_code=0,
-            hint=_full_quota_advice(driver, step.node, size),
-        )
+        raise _build_full_database_error(step, size, _full_quota_advice(driver, step.node, size))
     if step.last:
         disarm_all_alarms(driver, step, ctl)
     return _("{size:,.0f} MB", size=size / 1e6)
+
+
+def defragment_member(driver: Driver, step: s.Defragment) -> str:
+    """Shrink a member's database without discarding history, and disarm the step's alarms."""
+    ctl = driver.etcdctl_for(step.node)
+    # The compaction that it has replayed may still be deleting keys. One at revision 0 discards nothing, and waits for that.
+    driver.run_action(step, space.compact(ctl, 0))
+    size = _defragment(driver, step, ctl)
+    if size >= step.quota > 0:
+        hint = _("once a write has raised the alarm NOSPACE, `{recover}` compacts the history")
+        raise _build_full_database_error(step, size, hint)
+
+    def has_nothing_to_disarm() -> bool:
+        raised = set(driver.run_probe(step.node, ctl.list_alarms()))
+        return not raised or not raised.issubset(step.disarms)  # etcdctl can only disarm all alarms at once
+
+    def disarm() -> None:
+        if not has_nothing_to_disarm():
+            driver.run_action(step, ctl.disarm_alarms(), took_effect=has_nothing_to_disarm)
+
+    if step.disarms:
+        retry_membership_change(driver, MEMBER_ADD_POLICY, disarm, has_nothing_to_disarm)
+    return _("{size:,.0f} MB", size=size / 1e6)
+
+
+def _build_full_database_error(step: s.FreeSpace | s.Defragment, size: int, hint: Advice | str) -> CommandFailed:
+    message = _(
+        "the database still has {size:,.0f} MB, and its quota is {quota:,.0f} MB",
+        size=size / 1e6,
+        quota=step.quota / 1e6,
+    )
+    return CommandFailed(step.node, message, exit_code=0, hint=hint)
 
 
 def _full_quota_advice(driver: Driver, name: str, size: int) -> Advice:

@@ -9,6 +9,7 @@ from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of, lacks_etcd_binaries
 from fleetrecover.cluster.histories import GIVEN_UP
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.symptoms import was_stopped_repeatedly
 from fleetrecover.facts import AbsentDisk, Certificate, Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.runtime import uses_systemd_unit
 from fleetrecover.shell import node_programs
@@ -36,7 +37,7 @@ def is_data_dir_read_only(node: NodeFacts) -> bool:
 
 
 def is_blocked_by_full_disk(node: NodeFacts) -> bool:
-    """Return whether the filesystem has no room for an etcd that has failed, or has yet to create its files.
+    """Return whether the filesystem has no room for an etcd that is down, or has yet to create its files.
 
     The free space alone does not rule out an etcd that has its files, because root may write in a reserve beyond it.
     """
@@ -46,7 +47,8 @@ def is_blocked_by_full_disk(node: NodeFacts) -> bool:
     is_staging = any(run_dir.has_moved_data for run_dir in node.open_run_dirs())
     # Docker keeps the error of a start after space was freed, so it counts only while there is none at all.
     has_no_room = data is not None and data.free < _RECORD_SPACE and not node.running_containers
-    cannot_launch = has_no_room and any(each.error for each in node.containers)
+    has_no_reserve = data is not None and data.free_for_root is not None and data.free_for_root < SPACE_MARGIN
+    cannot_launch = has_no_room and (has_no_reserve or any(each.error for each in node.containers))
     return ((is_empty and not is_staging) or bool(node.last_error) or cannot_launch) and _lacks_space(node)
 
 
@@ -263,6 +265,13 @@ def is_error_cause_fixed(node: NodeFacts, error: str) -> bool:
         files = [path for each in node.certificates if not each.problem for path in (each.path, each.key, each.ca)]
         return any(f" {path}:" in error for path in files)
     return False
+
+
+def is_ignored_by_kubelet(node: NodeFacts) -> bool:
+    """Return whether a kubelet runs and has etcd's manifest, while etcd neither runs nor has logged a reason to exit."""
+    is_running = node.launcher is not None and (node.launcher.unit, node.launcher.state) == ("kubelet", "running")
+    is_due = any(each.state == "restarting" for each in node.own_containers)
+    return is_running and is_due and not node.last_error and not was_stopped_repeatedly(node)
 
 
 def unresolved_exit_error(node: NodeFacts) -> str:

@@ -87,6 +87,8 @@ class Plan:
     later_repair: Stage | None = None
     # What `stages` do to the old members without a step of its own: a rebuild leaves them out of the new member list.
     dropped_members: str = ""
+    # These members replay what they have missed. If a file then exceeds its quota, the run defragments it.
+    catching_up: tuple[str, ...] = ()
 
     @property
     def shown_stages(self) -> tuple[Stage, ...]:

@@ -43,7 +43,16 @@ from fleetrecover.steps.data import (
 )
 from fleetrecover.steps.dependents import ROLLING, AwaitPod, StartDelayed, StartDependents, StartStopped, StopDependents
 from fleetrecover.steps.distributions import BackUpServerFiles, Rejoin
-from fleetrecover.steps.members import AddMember, DisarmAlarm, FreeSpace, Join, Promote, RemoveMember, UpdateMember
+from fleetrecover.steps.members import (
+    AddMember,
+    Defragment,
+    DisarmAlarm,
+    FreeSpace,
+    Join,
+    Promote,
+    RemoveMember,
+    UpdateMember,
+)
 from fleetrecover.steps.reseed import BootSeed, InstallSeed, ProveSeed, SeedData
 from fleetrecover.steps.runs import (
     BeginStop,
@@ -88,6 +97,7 @@ __all__ = [
     "CheckFiles",
     "CloseEarlier",
     "CopyData",
+    "Defragment",
     "DisarmAlarm",
     "EnsureImage",
     "Explained",

@@ -126,6 +126,32 @@ class FreeSpace(Step):
 
 
 @dataclass(frozen=True)
+class Defragment(Step):
+    """Defragment a member's database, which keeps its history and must then fit `quota` bytes.
+
+    Afterwards the alarms in `disarms` are disarmed, unless any other is raised.
+    """
+
+    words: ClassVar[str] = _("defragment")
+    tasks: ClassVar[tuple[str, ...]] = ("start",)
+    timeout: ClassVar[float] = limits.DEFRAGMENT
+
+    quota: int
+    disarms: tuple[str, ...]
+
+    def explain(self, rt: Runtime) -> Explained:
+        words = ("defrag", *(["alarm disarm"] if self.disarms else []))
+        return Explained(
+            _("defragment the database, which keeps its history"),
+            tuple(command for each in words for command in format_etcdctl_on_leader(rt, self.node, each)),
+            _("the database has outgrown its quota"),
+            _("the database is below its quota"),
+            _("not possible; every key keeps its current value"),
+            outline=tuple(_format_etcdctl_outline(self, self.node, each) for each in words),
+        )
+
+
+@dataclass(frozen=True)
 class AddMember(Step):
     """Add the node as a member, as a learner on etcd 3.4 and later. The request goes to `leader`."""
 

@@ -1,5 +1,6 @@
 """What a step asks, waits for and repeats besides acting: starting, joining, promoting, and taking back a join that failed."""
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from fleetrecover.errors import CommandFailed, FleetRecoverError, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.model import Command, Host
 from fleetrecover.remote import WaitTimeout
-from tests.apply.builders import ADD, JOIN, PATHS, PROMOTE, REMOVE, START, URL, Bench, Onlooker
+from tests.apply.builders import ADD, JOIN, PATHS, PROMOTE, REMOVE, START, URL, Bench, Conversations, Onlooker, status
 from tests.fakes.cluster import Cluster, Engine, Listed
 from tests.fakes.transport import failed
 
@@ -353,3 +354,27 @@ def test_a_promotion_is_retried_if_member_list_cannot_confirm_it(bench: Bench) -
     bench.transport.script("etcd1", "member-promote", [Unreachable("etcd1", "refused"), answers["member-promote"]])
     assert bench.driver.call_step_handler(PROMOTE) == "voter 7"
     assert not bench.cluster.members[1].learner
+
+
+# --- defragmenting ---
+
+
+def defragment(bench: Bench, quota: int, *raised: int) -> None:
+    """Defragment member 1, whose file keeps 4096 bytes, under its alarms of these types (1 is NOSPACE, 2 CORRUPT)."""
+    alarms = json.dumps({"alarms": [{"memberID": 1, "alarm": kind} for kind in raised]})
+    answers = {"alarm-list": lambda *_: alarms, "endpoint-status": status()}
+    answers |= dict.fromkeys(("compact", "room-to-defragment", "defragment", "alarm-disarm"), "")
+    bench.transport = bench.driver.transport = Conversations({"etcd1": answers})
+    bench.driver.call_step_handler(s.Defragment("etcd1", PATHS, "/d", quota, ("NOSPACE 1",)))
+
+
+@pytest.mark.parametrize(("raised", "is_disarmed"), [((1,), True), ((), False), ((1, 2), False)])
+def test_a_defragmentation_disarms_only_nospace_and_never_beside_corrupt(bench: Bench, raised, is_disarmed) -> None:
+    defragment(bench, 4097, *raised)
+    assert "defragment" in bench.names() and ("alarm-disarm" in bench.names()) is is_disarmed
+
+
+def test_a_database_that_stays_at_its_quota_fails_the_step_and_keeps_the_alarm(bench: Bench) -> None:
+    with pytest.raises(CommandFailed, match="the database still has"):
+        defragment(bench, 4096, 1)
+    assert "alarm-disarm" not in bench.names()

@@ -6,7 +6,8 @@ from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.distributions import needs_kubeadm_join
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_blocked_by_full_disk, is_data_dir_read_only
-from fleetrecover.cluster.symptoms import DEFAULT_QUOTA, NOSPACE, has_lost_address
+from fleetrecover.cluster.quota import list_hosts_over_quota, member_quota_bytes
+from fleetrecover.cluster.symptoms import NOSPACE, has_lost_address, raised_alarm_kinds
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild_findings, server_install_findings
@@ -230,12 +231,24 @@ NEAR_QUOTA = FindingType(
 )
 
 
+OVER_QUOTA = FindingType(
+    "over-quota",
+    Severity.WARNING,
+    N_("{node}: the database has outgrown its {quota:,.0f} MB quota, so the next write raises the alarm NOSPACE"),
+    N_("`{recover}` defragments it"),
+    check="space",
+    needs_repair=True,
+)
+
+
 def _near_quota_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     own = own_container(survey, node)
-    if own is None or own.config is None or node.db is None:
+    if own is None or own.config is None:
         return
-    quota = own.config.quota_backend_bytes or DEFAULT_QUOTA  # a negative value switches the quota off
-    if 0 < quota * QUOTA_WARNING <= node.db.size:
+    quota = member_quota_bytes(survey, node)
+    if node.name in list_hosts_over_quota(survey) and not raised_alarm_kinds(survey.healthy_nodes):
+        yield OVER_QUOTA.build_finding(node.name, quota=quota / 1e6)
+    elif node.db is not None and 0 < quota * QUOTA_WARNING <= node.db.size:
         yield NEAR_QUOTA.build_finding(node.name, percent=100 * node.db.size // quota, quota=quota / 1e6)
 
 

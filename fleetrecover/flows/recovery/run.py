@@ -66,7 +66,7 @@ from fleetrecover.planning.recovery.agreement import (
     require_survivor_caught_up,
     split_stage_before_backup,
 )
-from fleetrecover.planning.recovery.alarms import stale_clients_warning
+from fleetrecover.planning.recovery.alarms import defragment_stage, stale_clients_warning
 from fleetrecover.planning.undo.planner import plan_restart_after_fence
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery
@@ -74,6 +74,7 @@ from fleetrecover.steps import (
     AddMember,
     AssemblePair,
     AwaitQuorum,
+    Defragment,
     DisarmAlarm,
     FinishRun,
     FreeSpace,
@@ -132,12 +133,14 @@ class RecoveryRun:
         self._left_out = LeftOut(self.env, self._build_driver)
         self._replanner = Replanner(self.env, self._left_out, self.outcomes, self.confirm_replacement)
         self._control_plane = ControlPlaneStarter(self._build_driver)
+        self._catching_up: set[str] = set()  # the hosts that may still be defragmented, as the confirmed plan says
         self._attempt: Attempt | None = None  # the current one
         self._confirmed: Attempt | None = None  # the first, as it was before any host failed
 
     def execute(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
         """Apply the confirmed plan, repair what remains, and verify the result. A host that fails is left out."""
         self.prepare_warning_and_binaries(survey, plan)
+        self._catching_up = set(plan.catching_up)
         begun = self.env.clock()
         self.highest = highest_retained_revision(survey, diagnosis, self.options)
         causes = [finding for finding in diagnosis.findings if finding.code in INCURABLE and finding.waits]
@@ -207,13 +210,15 @@ class RecoveryRun:
     def prepare_warning_and_binaries(self, survey: Survey, plan: Plan) -> None:
         """Note whose clients must be warned, and give etcd's programs to the k3s servers that need them for this plan."""
         self.warning = stale_clients_warning(survey) or self.warning
-        clears_alarm = any(isinstance(step, FreeSpace | DisarmAlarm) for step in plan.steps)
+        clears_alarm = any(isinstance(step, FreeSpace | Defragment | DisarmAlarm) for step in plan.steps)
         if plan.remedy is Remedy.RESET or clears_alarm:
             upload_missing_binaries(survey, self.env.transport, self.env.events)
 
     def replan_and_repair(self, applied: Plan) -> tuple[Survey, Plan]:
         """Survey the cluster, which now has a quorum, and repair it. Return that survey and the last plan that was applied."""
         survey, diagnosis, plan = self.plan_again(applied)
+        if self._defragment_returned_members(survey, applied.run):  # that plan would compact the history
+            survey, diagnosis, plan = self.plan_again(applied)
         before = self._attempt.survey if self._attempt is not None else survey
         lost = _unreachable_host_reasons(
             survey, [node.name for node in before.nodes if node.is_accessible and node.name not in self.failures]
@@ -232,6 +237,16 @@ class RecoveryRun:
         self._attempt = Attempt(survey, diagnosis, plan)
         self.run_stages(self.build_driver_for_plan(survey, plan), plan)
         return survey, plan
+
+    def _defragment_returned_members(self, survey: Survey, run: str) -> bool:
+        """Defragment the members that have outgrown their quota as they caught up, each once. Return whether there were any."""
+        stage = defragment_stage(survey, self._catching_up, run)
+        if stage is None:
+            return False
+        self._catching_up -= {step.node for step in stage.steps}
+        upload_missing_binaries(survey, self.env.transport, self.env.events)
+        self.failures.update(self._build_driver(survey).run_stage(stage))
+        return True
 
     def retry_after_failures(self, survey: Survey, applied: Plan) -> tuple[Survey, Plan]:
         """Do what a second run would about the failures. Return the last plan that was applied, with its survey."""
@@ -602,6 +617,8 @@ class RecoveryRun:
 
         def verify() -> tuple[Survey, Verification]:
             survey = take_survey(fleet, transport, logs=logs, cache=cache)
+            if current is not None and self._defragment_returned_members(survey, current.plan.run):
+                survey = take_survey(fleet, transport, logs=logs, cache=cache)
             return verify_cluster(fleet, transport, build_expectation, survey)
 
         def await_members(survey: Survey) -> None:

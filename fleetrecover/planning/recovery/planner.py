@@ -34,7 +34,7 @@ from fleetrecover.planning.instances import (
 from fleetrecover.planning.kubelets import api_server_end_notes, with_api_servers_to_end
 from fleetrecover.planning.left_out import note_second_cluster_risk
 from fleetrecover.planning.plan import LeftOutReason, Plan, RevisionAction, RevisionChange
-from fleetrecover.planning.recovery.alarms import stale_clients_warning, with_free_space_stage
+from fleetrecover.planning.recovery.alarms import announce_defragmentation, stale_clients_warning, with_free_space_stage
 from fleetrecover.planning.recovery.join import joiner_definition
 from fleetrecover.planning.recovery.methods.estimates import Link
 from fleetrecover.planning.recovery.methods.registry import REGISTRY
@@ -74,7 +74,8 @@ def make_plan(
     if diagnosis.remedy is Remedy.BLOCKED:
         raise Refused(diagnosis.why)
     full_survey, survey = survey, hide_data_of_hosts(survey, diagnosis.given_up)
-    if diagnosis.remedy is Remedy.RESET and survey.healthy_nodes:
+    kept_side_serves = bool(survey.healthy_nodes)
+    if diagnosis.remedy is Remedy.RESET and kept_side_serves:
         require_etcd_binaries(survey)  # beside a quorum, the diagnosis only warns of their lack
         survey = replace(survey, nodes=tuple(map(_simulate_fenced_node, survey.nodes)))
     options = resolve_dead_arguments(survey, options)
@@ -99,6 +100,14 @@ def make_plan(
     )
     if diagnosis.remedy is Remedy.RESET:  # it stops every member
         ctx.was_available = known is None and bool(full_survey.healthy_nodes)
+        if ctx.was_available and diagnosis.given_up and kept_side_serves:
+            ctx.notes.append(
+                _(
+                    "every member is stopped only to raise the revision for the clients of {hosts}. To avoid that, add "
+                    "--keep-revision, and restart those clients afterwards",
+                    hosts=", ".join(diagnosis.given_up),
+                )
+            )
         for node in ctx.reachable_nodes:
             for script in wrapper_script_findings(survey, node):
                 raise _blocked_plan_error(survey, diagnosis, script)
@@ -151,6 +160,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
     note_unused_bump_option(ctx, ctx.revision_bump)
     second_cluster = note_second_cluster_risk(ctx, rebuilds=ctx.rebuilds_cluster)
     closing = control_plane = None
+    catching_up = announce_defragmentation(ctx, joins)
     if ctx.remedy is not Remedy.NONE:
         stages = with_certificates_stage(ctx, with_create_instance_steps(ctx, stages))
         stages = with_free_space_stage(ctx, _with_systemd_unit_stages(ctx, stages), joins)
@@ -195,6 +205,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
         second_cluster=second_cluster,
         control_plane=control_plane,
         later_repair=foresee_repair(ctx, diagnosis.startable, joins, steps),
+        catching_up=catching_up,
         dropped_members=describe_dropped_members(ctx, joins),
     )
 
