@@ -181,7 +181,7 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
 
 @pytest.mark.parametrize(
     ("version", "joining"),
-    [("3.4.23", ("member-add", "join", "start", "promote") * 2), ("3.2.24", (*("member-add", "join") * 2, "promote"))],
+    [("3.4.23", ("member-add", "join", "promote") * 2), ("3.2.24", (*("member-add", "join") * 2, "promote"))],
 )
 def test_typing_each_suggested_task_completes_the_runbook(version, joining) -> None:
     """Only the task that was named last is typed: each does something, and the last one leaves nothing to do."""

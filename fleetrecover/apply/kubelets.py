@@ -156,6 +156,8 @@ def await_etcd_pod(driver: Driver, step: s.AwaitPod) -> None:
         )
     except WaitTimeout as error:  # its advice is about etcd's log, and no etcd has run
         raise WaitTimeout(step.node, error.reason, hint=driver.kubelets.spared.get(step.node)) from error
+    if may_restart:
+        driver.events.note(_("{node}: the kubelet started etcd only after it was restarted", node=step.node))
 
 
 def start_dependents(driver: Driver, step: s.Step, names: Sequence[str]) -> None:

@@ -78,18 +78,6 @@ def is_rke(survey: Survey) -> bool:
     return any("io.rancher.rke.container.name" in each.labels for node in survey.nodes for each in node.containers)
 
 
-def describe_rebuild_by_rke(missing: Sequence[str]) -> str:
-    """Return the line on RKE's own way back for hosts that are not members, which says where its steps are."""
-    return ngettext(
-        "To let Rancher or RKE rebuild {missing}, first remove it there and move its data away (steps: `{command}`).",
-        "To let Rancher or RKE rebuild {missing}, first remove them there and move their data away (steps: "
-        "`{command}`).",
-        len(missing),
-        missing=", ".join(missing),
-        command=Ours(("diagnose", "-v")),
-    )
-
-
 def alarm_advice(survey: Survey, node: NodeFacts, kinds: Iterable[str]) -> str:
     """Return the advice that clears alarms of these kinds ("NOSPACE", "CORRUPT"), as a node's etcd reports them."""
     return join_text("; ", (_single_alarm_advice(survey, node, kind) for kind in dict.fromkeys(kinds)))
@@ -108,7 +96,7 @@ def is_content_chosen_by_operator(survey: Survey) -> bool:
 
 def _single_alarm_advice(survey: Survey, node: NodeFacts, kind: str) -> str:
     if kind == NOSPACE:
-        return _("etcd rejects writes; `{recover}` compacts and defragments the database, and disarms the alarm")
+        return _("`{recover}` will compact and defragment the database to clear the alarm NOSPACE")
     if kind == "CORRUPT" and survey.same_content:
         return _("`{recover}` disarms it", recover=recover_command_for_content(survey))
     if kind == "CORRUPT":

@@ -37,6 +37,7 @@ class Finding:
     headline: bool = field(default=False, compare=False, repr=False)  # see `FindingType.headline`
     # the hosts whose own findings it quotes
     hosts: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    built_from: FindingType | None = field(default=None, compare=False, repr=False)
 
     @property
     def advice(self) -> str:
@@ -45,7 +46,7 @@ class Finding:
 
     @property
     def declared(self) -> FindingType:
-        return finding_type_of(self.code)
+        return self.built_from or finding_type_of(self.code)
 
     @property
     def is_fault(self) -> bool:
@@ -169,9 +170,8 @@ class FindingType:
             message = ngettext(self.message, self.message.plural, number, **fields)
         else:
             message = Message(self.message, **fields)
-        return Finding(
-            severity or self.severity, node, self.code, message, as_advice(advice), self.waits, headline=self.headline
-        )
+        severity, steps = severity or self.severity, as_advice(advice)
+        return Finding(severity, node, self.code, message, steps, self.waits, headline=self.headline, built_from=self)
 
 
 def _fill_template(template: str, fields: dict[str, object]) -> str:

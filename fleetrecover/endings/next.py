@@ -14,13 +14,16 @@ from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idle_unwritable_host
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.quota import list_hosts_over_quota
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.merging import label_with_hosts, merge_steps, steps_of
+from fleetrecover.diagnosis.quorum_held import would_clear_nospace_alarm
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.certificates import certificate_validity_findings, list_hosts_to_renew
-from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
-from fleetrecover.diagnosis.suggestions import suggested_commands
+from fleetrecover.diagnosis.rules.hosts import OVER_QUOTA, STORED_ALARM, first_host_obstacle_finding
+from fleetrecover.diagnosis.rules.symptoms import REPEATED_STOPS
+from fleetrecover.diagnosis.suggestions import suggested_commands, suggests_recover
 from fleetrecover.endings.conclusion import non_voter_hosts
 from fleetrecover.endings.run_advice import (
     as_alternative,
@@ -44,6 +47,8 @@ def decide_next_steps(survey: Survey, diagnosis: Diagnosis) -> Advice:
     restores = [each for each in advised if each not in obstacles and offers_restore(each)]
     # `recover` would only meet such an obstacle again.
     blocker = blocker or next(filter(offers_restore, obstacles), None)
+    if blocker is not None and (offers_restore(blocker) or blocker.declared.lacks_survivor):
+        obstacles = [each for each in obstacles if not _only_delays_recover(each)]
     waiting = [step for each in obstacles if each.declared.can_wait and each != blocker for step in steps_of(each)]
     obstacles = [each for each in obstacles if not each.declared.can_wait and each != blocker]
     # "Fix that error" says nothing beside a real cure for the same host, or beside another way out.
@@ -90,6 +95,8 @@ def decide_steps_after_checks(survey: Survey, diagnosis: Diagnosis, found: Mappi
 def _is_part_of_outage(survey: Survey, diagnosis: Diagnosis, finding: Finding) -> bool:
     """Return whether `decide_next_steps` deals with a finding."""
     if finding == find_blocker(survey, diagnosis) or finding.declared.needs_repair or finding.declared.lacks_access:
+        return True
+    if finding.code == STORED_ALARM.code and diagnosis.remedy is not Remedy.NONE and suggests_recover(finding.advice):
         return True
     return _is_obstacle(survey, diagnosis, finding) or is_symptom(survey, diagnosis, finding)
 
@@ -219,11 +226,22 @@ def _describe_remedy(survey: Survey, diagnosis: Diagnosis) -> tuple[NextStep, ..
     verbs = {
         Remedy.RESET: _describe_recovery_method(diagnosis),
         Remedy.START: _("will start the members that have their data, with no reset"),
-        Remedy.REPAIR: _("will repair missing or unhealthy members one at a time, with no reset"),
+        Remedy.REPAIR: _describe_repair(survey, diagnosis),
         Remedy.FINISH: _("will finish the open run") if diagnosis.open_run else _("will cancel the interrupted undo"),
     }
     recover, run = NextStep(format_text("`{}` {}", diagnosis.command, verbs[diagnosis.remedy])), diagnosis.open_run
     return (recover, roll_back_step(run.run)) if run is not None and can_undo(survey, run.run) else (recover,)
+
+
+def _describe_repair(survey: Survey, diagnosis: Diagnosis) -> str:
+    """What `recover` will do beside a quorum. Rejected writes matter more than a missing member."""
+    if would_clear_nospace_alarm(survey):
+        return _("will compact and defragment the database to clear the alarm NOSPACE")
+    if all(each.code == OVER_QUOTA.code for each in diagnosis.findings if each.declared.needs_repair) and (
+        hosts := list_hosts_over_quota(survey)
+    ):
+        return _("will defragment the database on {hosts}", hosts=", ".join(hosts))
+    return _("will repair missing or unhealthy members one at a time, with no reset")
 
 
 def _describe_recovery_method(diagnosis: Diagnosis) -> str:
@@ -290,6 +308,11 @@ def _is_obstacle(survey: Survey, diagnosis: Diagnosis, finding: Finding) -> bool
         return finding.severity is Severity.ERROR and diagnosis.remedy is Remedy.BLOCKED and not has_member_finding
     is_fixed_by_recover = declared.needs_repair or declared.fixed_in_passing
     return finding.waits or (finding.severity is Severity.ERROR and not is_fixed_by_recover)
+
+
+def _only_delays_recover(finding: Finding) -> bool:
+    """Return whether a finding's advice is to wait for `recover`, which is no help where the data is unusable."""
+    return finding.code == REPEATED_STOPS.code and suggests_recover(finding.advice)
 
 
 def offers_restore(finding: Finding) -> bool:

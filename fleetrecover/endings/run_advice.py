@@ -16,7 +16,7 @@ from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.supervisors import units_starting_etcd
 from fleetrecover.cluster.symptoms import has_lost_address, raised_alarm_kinds
-from fleetrecover.diagnosis.advice import describe_rebuild_by_rke, is_rke, runtime_down_advice
+from fleetrecover.diagnosis.advice import is_rke, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.installers import (
     REINSTALLED,
@@ -401,18 +401,16 @@ def _needs_rke_restore_for_moved_hosts(first_survey: Survey, last_survey: Survey
 def _installer_rejoin_advice(
     first_survey: Survey, last_survey: Survey, missing: Sequence[str], unable: Collection[str], absent: Sequence[str]
 ) -> Advice:
-    """Return how the installer brings hosts back: in one line if `recover` can do it too, otherwise with its steps."""
+    """Return how the installer brings hosts back, if `recover` cannot."""
     if is_stacked_control_plane(first_survey):
         return Advice(later=(NextStep(REINSTALLED),)) if absent else NO_ADVICE
     needs_rke = {name for name in unable if _only_rke_can_add(last_survey, first_survey.node(name))}
     # Beside a majority, such a host may be new to RKE, and its own step says how to add it.
     has_own_way = set() if _is_healthy_minority(last_survey) else needs_rke
     through_rke = [name for name in missing if name not in has_own_way]
-    if not is_rke(last_survey) or not through_rke:
-        return NO_ADVICE
     recover_can_add = {node.name for node in last_survey.nodes} - needs_rke
-    if recover_can_add.issuperset(through_rke):
-        return Advice(facts=(describe_rebuild_by_rke(through_rke),))
+    if not is_rke(last_survey) or recover_can_add.issuperset(through_rke):
+        return NO_ADVICE
     return as_advice(rke_rebuild_advice(last_survey, through_rke)).postponed()
 
 

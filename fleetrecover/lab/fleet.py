@@ -71,6 +71,7 @@ class Lab(Breakable):
         election: int = layout.RKE_ELECTION,
         runtime: str = "docker",
         kubernetes_version: str = "",
+        always_learners: bool = False,
     ) -> Lab:
         """Build the hosts and a healthy cluster on them. What an earlier, unfinished `up` left is cleared first.
 
@@ -104,6 +105,7 @@ class Lab(Breakable):
                 election=election,
                 hosts=hosts,
                 kubernetes_version=kubernetes_version,
+                always_learners=always_learners,
             )
             lab = cls(state, progress)
             try:

@@ -22,7 +22,7 @@ _POLL = 0.1
 def add_member_in_turn(lab: HostAccess, spec: HostSpec, version: str) -> None:
     """Wait until the hosts before this one are voters, and add its member. etcd accepts that 5 s after the last has connected."""
     request: dict[str, object] = {"peerURLs": [_peer_url(spec)]}
-    if _promotes_learners(version):
+    if lab.state.always_learners or _promotes_learners(version):
         request["isLearner"] = True
 
     def add_if_due() -> bool:

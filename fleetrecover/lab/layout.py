@@ -117,6 +117,9 @@ class LabState:
     election: int = RKE_ELECTION
     hosts: tuple[HostSpec, ...] = field(default_factory=tuple)
     kubernetes_version: str = ""  # of the real control plane; `kubernetes` alone means mocks
+    always_learners: bool = (
+        False  # static pods join as learners even where etcd forgets their promotion, as with kubeadm
+    )
 
     @property
     def path(self) -> Path:

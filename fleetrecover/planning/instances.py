@@ -14,7 +14,7 @@ from fleetrecover.cluster.instances import (
     own_container,
     replacement_restart_policy,
 )
-from fleetrecover.cluster.obstacles import unresolved_exit_error
+from fleetrecover.cluster.obstacles import is_ignored_by_kubelet, unresolved_exit_error
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.advice import can_build_instance, format_ssh_lines, missing_instance_advice
 from fleetrecover.diagnosis.result import Diagnosis
@@ -237,6 +237,8 @@ def _describe_why_down(survey: Survey, node: NodeFacts, own: Container) -> str:
     instance = describe_instance(survey, node, own)
     if node.launcher is not None and node.launcher.state == "stopped":
         return _("the kubelet is not running")
+    if is_ignored_by_kubelet(node):
+        return _("the kubelet runs, but has not started it")
     if error := unresolved_exit_error(node):
         return _("{instance} has exited: {error}", instance=instance, error=error)
     if own.exit_code:

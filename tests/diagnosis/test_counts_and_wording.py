@@ -64,7 +64,7 @@ def test_an_alarm_on_one_member_fails_the_check_with_advice_to_recover() -> None
         for each in run_verification_checks(survey(*well), None, Expectation(("etcd1",), {})).checks
         if each.name == "no alarm"
     ]
-    assert not check.ok and "`fleetrecover recover` compacts" in check.hint
+    assert not check.ok and "`fleetrecover recover` will compact" in check.hint
 
 
 def test_a_failed_data_probe_on_a_dead_host_does_not_block() -> None:

@@ -84,3 +84,17 @@ def test_the_choice_of_a_side_has_the_dead_option_that_it_will_need_and_repeats_
     whole = "`fleetrecover recover --survivor etcd1 --dead etcd2 --keep-revision`"
     assert whole in diagnose(seen, options).cause.advice
     assert diagnose(seen, replace(options, dead=frozenset({"etcd2"}))).remedy is Remedy.RESET
+
+
+@pytest.mark.parametrize(
+    ("writes", "revision", "remedy"), [(0, 10, Remedy.REPAIR), (1, 10, Remedy.RESET), (0, 11, Remedy.RESET)]
+)
+def test_a_member_that_was_restored_alone_is_replaced_without_downtime_if_it_has_no_revision_of_its_own(
+    writes: int, revision: int, remedy: Remedy
+) -> None:
+    own = log(1, [(2, 3)], cluster=8)
+    own = replace(own, snapshot=replace(own.snapshot, index=1), writes=writes)
+    alone = replace(status(1, healthy=True, leader=1), cluster_id=8, revision=revision)
+    restored = node(1, own, status=alone, members=members(1), db=database(revision))
+    found = diagnose(survey(restored, serving(2, 1, 2, 3), serving(3, 1, 2, 3)), RecoverOptions(survivor="etcd2"))
+    assert (found.remedy, found.given_up) == (remedy, ("etcd1",))

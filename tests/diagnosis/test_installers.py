@@ -54,9 +54,9 @@ def last_screen(seen, unable=()):
     ).text
 
 
-def test_rke_gets_one_line_on_the_last_screen_and_its_steps_in_a_note():
+def test_rkes_steps_for_hosts_that_are_off_are_only_in_a_note():
     seen = of_rke(off(2), off(3))
-    assert "remove them there and move their data away (steps: `fleetrecover diagnose -v`)." in last_screen(seen)
+    assert "RKE" not in last_screen(seen)
     [note] = rke_rebuild_findings(seen)
     marks = ["Active", "`rke up`", "10.0.0.2", "mv /var/lib/etcd/member /var/lib/etcd.old", "one clean host at a time"]
     assert sorted(marks, key=note.advice.index) == marks
@@ -66,8 +66,7 @@ def test_rke_gets_one_line_on_the_last_screen_and_its_steps_in_a_note():
 def test_a_left_out_host_that_recover_can_add_gets_one_list_of_steps():
     seen = of_rke(node(2, containers=(surveys.container("exited"),)))
     screen = last_screen(seen, unable=["etcd2"])
-    assert "docker rm" not in screen
-    assert "(steps: `fleetrecover diagnose -v`)." in screen
+    assert "docker rm" not in screen and "RKE" not in screen
 
 
 def test_a_former_member_without_a_host_gets_rkes_steps_on_the_last_screen():

@@ -127,7 +127,7 @@ def test_the_first_step_for_moved_hosts_ends_with_the_others(moved):
     steps = ("snapshot save", "cluster.yml", "rke etcd snapshot-restore", "fleetrecover verify")
     assert all(step in ending for step in steps) is moved
     assert ("firewall" in ending) == (not moved)
-    assert ("rebuild" in ending) == (not moved)
+    assert "rebuild" not in ending
     assert "--survivor" not in ending
 
 

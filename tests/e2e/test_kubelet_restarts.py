@@ -117,6 +117,16 @@ def test_a_slow_kubelet_is_restarted_only_while_it_is_unchanged_and_another_api_
     assert other < api_servers(lab, "etcd1")
 
 
+def test_a_kubelet_that_runs_and_starts_nothing_is_named_as_the_cause(fleet):
+    lab, tool = fleet(1, "3.5.16", runtime="static-pod")
+    lab.shell("etcd1", f"kill -STOP $({KUBELET_PID}); pkill -KILL -x etcd")
+    ran = tool.run("recover", "--yes", lab.name, timeout=900)
+    print(ran.err, ran.out)
+    said = " ".join(ran.err.split())
+    assert ran.code == 0 and "the kubelet runs, but has not started it" in said
+    assert "the kubelet started etcd only after it was restarted" in said
+
+
 def test_a_run_loses_at_most_one_kubelet_and_names_it(kubeadm):
     lab, tool = kubeadm(3)
     before = {host.name: lab.shell(host.name, KUBELET_PID) for host in lab.hosts}

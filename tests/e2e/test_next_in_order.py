@@ -92,3 +92,18 @@ def test_a_serving_member_whose_sshd_is_closed_is_not_to_be_removed_from_the_inv
         assert "from the inventory" not in next_of_diagnose(tool)
     finally:
         lab.shell("etcd3", "iptables -F INPUT")
+
+
+def test_after_a_snapshot_was_copied_over_the_database_the_first_step_is_the_restore(fleet):
+    lab, tool = fleet(1, "3.5.16")
+    keys = lab.client().fill("/kept/", 20)
+    assert tool.run("snapshot", "save", "nightly").code == 0
+    for _ in range(3):
+        lab.shell("etcd1", "docker restart etcd")
+        lab.wait_healthy()
+    lab.shell("etcd1", "docker stop etcd; rm -r /var/lib/etcd/member/wal")
+    steps = next_of_diagnose(tool)
+    assert "minutes later" not in steps
+    restore = commands_in(steps)[0]
+    assert tool.run(*shlex.split(restore)[1:], "--yes", lab.name).code == 0
+    assert lab.client().read("/kept/") == keys

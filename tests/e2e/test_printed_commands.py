@@ -18,7 +18,7 @@ from fleetrecover.runtime.static_pod import PodManualCommands
 from fleetrecover.shell.units import blocking_drop_in_path
 from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
-from tests.e2e.advice import finding, follow, quoted, run_first, type_lines, types, with_sudo_password
+from tests.e2e.advice import finding, follow, quoted, type_lines, types, with_sudo_password
 from tests.e2e.builders import run_etcd
 from tests.e2e.certificates import SSL, expired_certificate
 from tests.e2e.conftest import ELECTION, Fleet
@@ -276,7 +276,7 @@ def test_hosts_that_return_with_their_disks_come_back_through_rke_as_advised(fle
     lab.flush()
     lab.power_off("etcd2", "etcd3")
     done = tool.recover(lab.name, "--dead", "etcd2,etcd3")
-    steps = run_first(tool, done.document["next"].partition("Rancher or RKE")[2]).out
+    steps = tool.run("diagnose", "-v").out
     lines = [line for line in commands_in(steps.partition("To let Rancher")[2]) if "docker rm" in line]
     run_rke_up(lab, lab.state.hosts[:1])
     for each, line in zip(lost, lines, strict=True):
@@ -298,7 +298,7 @@ def test_a_fenced_host_comes_back_through_rke_as_advised(fleet: Fleet) -> None:
     lab.shell("etcd2", "docker stop etcd; rm -rf /var/lib/etcd/member")
     done = tool.recover(lab.name, "--survivor", "etcd1")
     assert done.document["missing"] == ["etcd3"]
-    steps = run_first(tool, done.document["next"].partition("Rancher or RKE")[2]).out
+    steps = tool.run("diagnose", "-v").out
     [line] = [line for line in commands_in(steps) if "docker rm" in line]
     run_rke_up(lab, lab.state.hosts[:2])
     type_lines(f"`{line}`")
@@ -320,3 +320,13 @@ def test_a_reinstalled_host_is_said_to_have_only_etcd_but_a_node_that_lost_its_c
         finally:
             lab.shell(name, f"rm -f {kubeconfig}")
         assert (f"{name} has only etcd" in remaining) is not is_node
+
+
+def test_a_host_with_a_kubelets_container_is_not_said_to_have_only_etcd(fleet: Fleet) -> None:
+    """The container is stopped, and its kubeconfig is below a `prefix_path`."""
+    lab, tool = fleet(3)
+    lab.shell("etcd3", f"docker create --name kubelet --entrypoint /bin/sleep {rke.TOOLS} 1; docker rm -f etcd")
+    try:
+        assert not tool.recover(lab.name).document["next_steps"]
+    finally:
+        lab.shell("etcd3", "docker rm kubelet")

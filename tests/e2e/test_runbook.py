@@ -78,7 +78,7 @@ def test_with_dead_hosts_the_hint_repeats_the_task_and_the_block_runs_with_its_o
     assert f": fab diagnose {options}" in type_in(lab, tool, tmp_path, "fab diagnose")[1]
     code, said = type_in(lab, tool, tmp_path, block_for(dead))
     assert code == 10 and f"Recovered: {3 - len(dead)} of 3 members healthy" in said, said
-    assert "To let Rancher or RKE rebuild" in said
+    assert "To let Rancher or RKE rebuild" not in said
     assert lab.client().verify(acknowledged, "etcd1").is_intact
 
 

@@ -204,3 +204,23 @@ def test_nospace_is_not_cleared_on_a_disk_without_room_to_defragment(fleet: Flee
     lab.unfill_disk("etcd1")
     tool.recover(lab.name)
     assert_whole(lab, tool, keys)
+
+
+@pytest.mark.slow
+def test_a_member_that_was_restored_alone_and_took_no_write_is_replaced_while_the_others_serve(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.5.16")
+    keys = lab.client().fill("/k/", 20)
+    url, name = f"https://{lab.host('etcd3').address}:2380", lab.state.hosts[2].member
+    lab.shell(
+        "etcd3",
+        "docker stop etcd && cd /var/lib/etcd && mv member/snap/db . && rm -r member &&"
+        " docker run --rm --network=none -v /var/lib/etcd:/d --entrypoint etcdutl $(docker inspect -f '{{.Image}}' etcd)"
+        f" snapshot restore /d/db --skip-hash-check --data-dir /d/new --name {name} --initial-cluster {name}={url}"
+        f" --initial-advertise-peer-urls {url} && mv new/member . && rm -r new db && docker start etcd",
+    )
+    lab.wait_healthy()
+    processes = [lab.shell(each, "pgrep -x etcd") for each in ("etcd1", "etcd2")]
+    done = run_first(tool, finding(tool, "two-clusters")["advice"], "--yes", lab.name)
+    assert done.code == 0, done.err
+    assert [lab.shell(each, "pgrep -x etcd") for each in ("etcd1", "etcd2")] == processes
+    assert_whole(lab, tool, keys)

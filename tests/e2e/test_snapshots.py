@@ -101,7 +101,7 @@ def test_a_host_left_out_of_a_restore_rejoins_after_the_operator_chooses_a_side(
     lab.etcdctl("etcd1", "role", "add", "reader")
     time.sleep(1)
     lab.power_off("etcd3")
-    assert "RKE rebuild etcd3" in restored(tool, lab, "before", "--dead", "etcd3,", "--replace-living")["next"]
+    assert "start etcd3" in restored(tool, lab, "before", "--dead", "etcd3,", "--replace-living")["next"]
     lab.power_on("etcd3")
     asked = tool.run("recover", "--yes", lab.name)
     assert asked.code == 12, asked.err

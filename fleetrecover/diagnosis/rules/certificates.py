@@ -1,6 +1,7 @@
 """Findings about the certificate files that etcd's configuration names, and those of kubeadm's control plane."""
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.instances import own_container
@@ -27,7 +28,9 @@ BAD_FILE = FindingType(
 
 NO_CERTIFICATES = BAD_FILE.with_wording(N_("{node} lacks the certificates that etcd needs: {paths}"), waits=True)
 
-_TO_BE_COPIED = BAD_FILE.with_wording(NO_CERTIFICATES.message, N_("`{recover}` copies them from {donor}"))
+_TO_BE_COPIED = replace(
+    BAD_FILE.with_wording(NO_CERTIFICATES.message, N_("`{recover}` copies them from {donor}")), fixed_in_passing=True
+)
 
 KEY_MISMATCH = FindingType(
     "certificate-key",
@@ -156,7 +159,7 @@ def certificate_validity_findings(survey: Survey, node: NodeFacts) -> Iterator[F
                 node.name, path=found.path, time=found.not_before, now=format_utc_timestamp(now)
             )
         elif found.path in of_kubeadm:
-            yield _kubeadm_expiry_finding(survey, node)
+            yield kubeadm_expiry_finding(survey, node)
         elif found.expired and now >= ends:
             advice = _renewal_advice(survey, node, found.path)
             yield CERTIFICATE_EXPIRED.build_finding(node.name, path=found.path, time=found.not_after, advice=advice)
@@ -164,7 +167,7 @@ def certificate_validity_findings(survey: Survey, node: NodeFacts) -> Iterator[F
             yield CA_EXPIRED.build_finding(node.name, certificate=where, time=found.ca_ended)
 
 
-def _kubeadm_expiry_finding(survey: Survey, node: NodeFacts) -> Finding:
+def kubeadm_expiry_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return one finding for all of a host's expired certificates, because kubeadm issues and renews them together."""
     first = min(node.kubeadm_certificates, key=lambda each: each.not_after)
     files = ", ".join(each.path.removeprefix(KUBEADM_DIRECTORY) for each in node.kubeadm_certificates)
@@ -246,7 +249,7 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         yield _TO_BE_COPIED.build_finding(node.name, paths=", ".join(node.supplied_files), donor=source)
     yield from certificate_validity_findings(survey, node)
     if node.kubeadm_certificates:
-        yield _kubeadm_expiry_finding(survey, node)
+        yield kubeadm_expiry_finding(survey, node)
     if node.runs_with_old_ca:
         yield OLD_CERTIFICATES.build_finding(node.name, names="etcd")
     if node.outdated_dependents:

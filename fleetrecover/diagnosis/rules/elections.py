@@ -8,7 +8,7 @@ from itertools import combinations
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
-from fleetrecover.cluster.obstacles import is_error_cause_fixed, unresolved_exit_error
+from fleetrecover.cluster.obstacles import is_error_cause_fixed, is_ignored_by_kubelet, unresolved_exit_error
 from fleetrecover.cluster.placement import can_elect_leader, closed_ports_between, find_closed_peer_port
 from fleetrecover.cluster.symptoms import has_failed_corruption_check
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
@@ -71,6 +71,8 @@ def describe_why_no_leader(survey: Survey, known: Sequence[ClusterMember], ready
         return _("etcd lacks its certificates on {hosts}, although its data is intact", hosts=", ".join(lacking))
     if unattended := [node.name for node in down if node.launcher is not None and node.launcher.state == "stopped"]:
         return _("the kubelet is stopped on {hosts}", hosts=", ".join(unattended))
+    if ignored := [node.name for node in down if is_ignored_by_kubelet(node)]:
+        return _("the kubelet runs on {hosts}, but has not started etcd", hosts=", ".join(ignored))
     if looping := [node.name for node in down if _is_restarting_without_error(survey, node)]:
         return _("etcd does not stay up on {hosts}, although its data is intact", hosts=", ".join(looping))
     stopped = ngettext(

@@ -33,6 +33,7 @@ from fleetrecover.diagnosis.advice import (
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, finding_type_of
 from fleetrecover.diagnosis.result import RETURNED
+from fleetrecover.diagnosis.rules.certificates import kubeadm_expiry_finding
 from fleetrecover.diagnosis.rules.disks import data_hidden_by_mount_findings
 from fleetrecover.diagnosis.rules.rancher_container import rancher_advice, temporary_rancher_etcd_findings
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER, is_about_silent_host
@@ -64,6 +65,7 @@ from fleetrecover.runtime import (
     runtime_of,
     uses_systemd_unit,
 )
+from fleetrecover.shell.causes import KUBELET_CONFIG
 from fleetrecover.shell.syntax import join, quote
 from fleetrecover.shell.trial import CHECK_TRIAL
 
@@ -134,6 +136,11 @@ def broken_launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Findin
     if launcher is None or not launcher.is_broken:
         return
     masked = launcher.state == "masked"
+    # With an expired kubeconfig, the kubelet looks for the one of its bootstrap, which kubeadm has deleted.
+    has_expired = any(each.path == KUBELET_CONFIG for each in node.kubeadm_certificates)
+    if has_expired and not masked and "bootstrap" in launcher.error:
+        yield kubeadm_expiry_finding(survey, node)
+        return
     runs_pods = runtime_name_of(survey.fleet, node.host) == "static-pod" and launcher.unit in ENGINE_UNITS["static-pod"]
     start = OnHost(survey.fleet, node.host, manual.start_unit(launcher.unit, masked=masked, with_kubelet=runs_pods))
     status = OnHost(survey.fleet, node.host, f"systemctl status {quote(launcher.unit)}")

@@ -21,6 +21,7 @@ from fleetrecover.cluster.symptoms import has_fault_outlasting_recovery
 from fleetrecover.diagnosis.advice import alarm_advice, format_stop_etcd_line, peer_url_update_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import RETURNED
+from fleetrecover.diagnosis.rules.elections import PEERS_BLOCKED, cut_off_findings
 from fleetrecover.diagnosis.rules.hosts import STORED_ALARM
 from fleetrecover.diagnosis.rules.reachability import (
     HOST_NOT_MEMBER,
@@ -238,6 +239,7 @@ def membership_findings(
             is_beyond_repair = has_fault_outlasting_recovery(node) or needs_server_install(survey, node)
             declared = _BEYOND_REPAIR if is_beyond_repair else MEMBER_UNHEALTHY
             found.append(declared.build_finding(member.host, member=member.label_with_noun))
+            found += _firewall_findings(survey, node, live)
         elif member.learner:
             found.append(STILL_LEARNER.build_finding(member.host, member=member.label))
     found += [misplaced_member_finding(survey, one) for one in find_misplaced_members(survey, known)]
@@ -248,6 +250,12 @@ def membership_findings(
                 declared.build_finding(node.name) if node.is_accessible else unreachable_host_finding(survey, node)
             )
     return found + _alarm_findings(survey, known)
+
+
+def _firewall_findings(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> Iterator[Finding]:
+    """Report a member that is cut off from the leader. A lost address has a finding of its own."""
+    leader = next((each for each in live if each.status is not None and each.status.is_leader), live[0])
+    return (each for each in cut_off_findings(survey, node, leader) if each.code == PEERS_BLOCKED.code)
 
 
 MEMBER_RETURNED = FindingType(

@@ -128,7 +128,12 @@ def _describe_unaccounted_voters(labels: Sequence[str], hosts: Sequence[NodeFact
             len(labels),
             names=names,
         )
-    if len(hosts) == len(labels) and all(map(_responds_but_denies_login, hosts)):
+    responding = [node for node in hosts if _responds_but_denies_login(node)]
+    others = [node for node in hosts if node not in responding]
+    if len(hosts) == len(labels) and responding and others:
+        groups = (_describe_unaccounted_voters([node.name for node in each], each) for each in (responding, others))
+        return join_text("; ", groups)
+    if len(responding) == len(labels):
         return ngettext(
             "{names} responds but could not be checked, and its etcd may still be running",
             "{names} respond but could not be checked, and their etcd may still be running",
@@ -498,10 +503,10 @@ def _dead_argument_for_label(survey: Survey, label: str, found: ClusterMember | 
 def regain_access_advice(survey: Survey, nodes: Sequence[NodeFacts]) -> Advice:
     """Return the cures for hosts that respond, but could not be read."""
     cures = dict.fromkeys(_restore_access_step(survey, node) for node in nodes)
-    # Beside a quorum, a closed port is more likely a stopped sshd. If the host is gone, the refusal of --dead has the way on.
-    doubtful = [
-        node for node in nodes if not (survey.healthy_nodes and node.problem and node.problem.kind in _NOT_ABOUT_LOGIN)
-    ]
+    # A new key is more likely a reinstalled host, and a closed port beside a quorum a stopped sshd. If the host is gone,
+    # the refusal of --dead has the way on.
+    explained = (HostKeyProblem.kind, *(_NOT_ABOUT_LOGIN if survey.healthy_nodes else ()))
+    doubtful = [node for node in nodes if node.problem is not None and node.problem.kind not in explained]
     return as_advice(*cures) + as_advice(_replaced_host_advice(survey, doubtful)).postponed()
 
 

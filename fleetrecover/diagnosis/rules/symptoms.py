@@ -25,6 +25,8 @@ from fleetrecover.etcd.symptoms import WINDOW, Rejection
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, Rerun, _, format_text, join_text
 from fleetrecover.runtime import manual
+from fleetrecover.util.run_names import parse_run_start_time
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 _MINUTES = round(WINDOW / 60)
 
@@ -62,12 +64,18 @@ def slow_disk_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
     )
 
 
+def _explains_elections(survey: Survey, elections: Finding, other: Finding) -> bool:
+    """Nearly every fault causes elections. What only concerns the next upgrade does not."""
+    return other.is_fault and other.declared.check != "upgrade"
+
+
 ELECTIONS = FindingType(
     "frequent-elections",
     Severity.WARNING,
     N_("{node} has seen {count} elections in {minutes} minutes, the last {seconds} s ago"),
     N_("check the members' disks and load, and the network between them"),
     waits=True,
+    symptom_of=_explains_elections,
 )
 
 _PAST_ELECTIONS = ELECTIONS.with_wording(ELECTIONS.message, severity=Severity.INFO, waits=False)
@@ -80,8 +88,16 @@ def _frequent_election_findings(survey: Survey) -> Iterator[Finding]:
     seen = {node.name: node.symptoms for node in survey.healthy_nodes if node.symptoms is not None}
     name = max(seen, key=lambda name: seen[name].elections, default=None)
     if name is not None and seen[name].elections >= FREQUENT_ELECTIONS:
-        declared = ELECTIONS if seen[name].elected_ago < _SETTLED else _PAST_ELECTIONS
+        is_over = seen[name].elected_ago >= _SETTLED or _has_recent_run(survey)
+        declared = _PAST_ELECTIONS if is_over else ELECTIONS
         yield declared.build_finding(name, count=seen[name].elections, minutes=_MINUTES, seconds=seen[name].elected_ago)
+
+
+def _has_recent_run(survey: Survey) -> bool:
+    """Return whether the log's window may reach back to a run. Its outage, and its own restarts, explain the elections."""
+    now = parse_iso_timestamp(survey.taken_at) or 0.0
+    starts = (parse_run_start_time(run_dir.run) for node in survey.nodes for run_dir in node.run_dirs)
+    return any(start is not None and abs(now - start.timestamp()) < 2 * WINDOW for start in starts)
 
 
 REPEATED_STOPS = FindingType(

@@ -19,10 +19,11 @@ version would start on which data.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.instances import describe_instance, own_container
 from fleetrecover.cluster.supervisors import first_supervisor_of
+from fleetrecover.cluster.symptoms import raised_alarm_kinds
 from fleetrecover.cluster.versions import (
     NEWEST,
     OLDEST,
@@ -106,7 +107,11 @@ def upgrade_findings(survey: Survey) -> list[Finding]:
     findings = [
         finding for kind in KINDS if (finding := _stale_membership_finding(kind, found, survey, version)) is not None
     ]
-    return [*findings, *_leftover_v2_data_findings(survey, version)]
+    findings += _leftover_v2_data_findings(survey, version)
+    is_in_trouble = len(survey.healthy_nodes) < len(survey.nodes) or raised_alarm_kinds(survey.nodes)
+    if version < READS and is_in_trouble:  # all of this is harmless in 3.5, and each cure restarts the members
+        return [each.with_advice() for each in findings]
+    return findings
 
 
 V2_KEYS_LEFT = FindingType(
@@ -119,6 +124,7 @@ V2_KEYS_LEFT = FindingType(
     ),
     check="upgrade",
     waits=True,
+    can_wait=True,
 )
 
 V2_ENTRIES_LEFT = FindingType(
@@ -166,6 +172,7 @@ STALE_MEMBERSHIP = {
         ),
         check="upgrade",
         waits=True,
+        can_wait=True,
         meaning=_STALE_MEANINGS[kind.code],
     )
     for kind in KINDS
@@ -202,6 +209,7 @@ def _stale_membership_finding(
         stale = stale.with_wording(
             N_("{database} {difference}. etcd {running} reads the membership from the database and {effect}")
         )
+        stale = replace(stale, can_wait=False)
     if version >= READS and not survey.healthy_nodes:
         advice = _advice_while_nothing_serves(kind, version, survey, meant.values())
     else:

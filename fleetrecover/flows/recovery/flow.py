@@ -12,6 +12,7 @@ from typing import Any
 from fleetrecover.cluster.histories import highest_revision
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.diagnosis.quorum_held import would_clear_nospace_alarm
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.endings.conclusion import LEFT_OUT, Diagnosed
 from fleetrecover.endings.next import decide_next_steps
@@ -86,6 +87,10 @@ def _read_ahead(env: RecoverEnvironment, survey: Survey) -> None:
 SAVED_WITHOUT_BUMP = _(
     "The saved plan does not raise the revision, and runs as saved. Watchers may miss writes until you restart them. "
     "To raise the revision, run `{plain_recover}` without --plan."
+)
+
+_ALARM_RAISED_MEANWHILE = _(
+    "the alarm NOSPACE was raised while you reviewed the plan, and no member takes writes; nothing was changed"
 )
 
 Planned = tuple[Diagnosis, Plan]
@@ -163,6 +168,10 @@ class _Recover(Flow[Planned, RecoveryReport]):
             refuse_if_plan_changed(agreed.survey, agreed_plan, fresh.survey, fresh_plan)
         except Refused as refusal:
             refusal.ending.brief = _describe_changed_verdict(agreed_diagnosis.verdict, fresh_diagnosis.verdict)
+            if would_clear_nospace_alarm(fresh.survey) and not would_clear_nospace_alarm(agreed.survey):
+                refusal.ending.brief = _ALARM_RAISED_MEANWHILE
+            if self.saved is None:
+                refusal.hint = _("review the new plan: `{command}`", command=fresh_diagnosis.command)
             raise
         shown = assess_recovery_loss(agreed.survey, agreed_diagnosis, agreed.losses)
         # "None" then rests on a comparison of keys, which a write on either side makes void.

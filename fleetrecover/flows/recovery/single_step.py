@@ -288,8 +288,8 @@ def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options:
         following = next((step for step in left if not isinstance(step, s.OwnAffair)), left[0])
         command = describe_command_for_step(following, options)
         has_joined = any(isinstance(step, s.Join) for step in finished_steps)
-        if following.tasks == ("start",) and has_joined and not any(isinstance(step, s.Promote) for step in left):
-            command = _describe_typed_step(FabTask(("promote", *options)), following)  # it ends the runbook's loop
+        if following.tasks == ("start",) and has_joined:
+            command = _describe_typed_step(FabTask(("promote", *options)), following)  # as in the runbook's loop
         return command
     return _("every step is done. Verify the cluster and finish the run: `{plain_recover}`")
 

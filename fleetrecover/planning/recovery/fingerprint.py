@@ -85,12 +85,15 @@ def build_fingerprint_basis(survey: Survey, plan: Plan, *, by_host: bool = False
         found |= {(node.name, what): value for what, value in _node_basis(node, plan).items()}
     steps = [step for step in plan.steps if not _needs_no_confirmation(survey, step)]
     if by_host:
-        steps = sorted(
-            (step for step in steps if not _is_transient_joiner_step(survey, plan, step)), key=lambda step: step.node
-        )
+        steps = sorted((step for step in steps if not _is_transient_joiner_step(survey, plan, step)), key=_changed_host)
     for position, step in enumerate(steps):
         found["", f"step {position + 1:3}"] = _describe_step_for_basis(survey, step)
     return found
+
+
+def _changed_host(step: s.Step) -> str:
+    """Return the host that a step changes; "" if it concerns the cluster, and only goes through the member that leads."""
+    return "" if isinstance(step, s.RemoveMember | s.UpdateMember | s.AwaitQuorum) else step.node
 
 
 def _remedy_key(remedy: Remedy) -> str:

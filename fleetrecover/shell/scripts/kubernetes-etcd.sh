@@ -16,4 +16,6 @@ done
 for p in $(pgrep -x kubelet 2>/dev/null); do
   if grep -qs kubecfg-kube-node "/proc/$p/cmdline"; then exit 0; fi
 done
+# RKE's kubelet is a container, which may be stopped. `docker` is not asked, because its socket would start the daemon.
+if grep -qsF '"Name":"/kubelet"' /var/lib/docker/containers/*/config.v2.json; then exit 0; fi
 echo not-a-node

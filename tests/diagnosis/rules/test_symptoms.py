@@ -22,7 +22,7 @@ def surveyed(*, serves=True, **facts):
     survey = fleet.survey()
     *others, last = survey.nodes
     last = replace(last, status=replace(last.status, healthy=serves), **facts)
-    return replace(survey, nodes=(*others, last))
+    return replace(survey, nodes=(*others, last), taken_at="2026-01-01T01:00:00Z")
 
 
 def concluded(**facts):
@@ -61,6 +61,11 @@ def test_a_cause_with_a_symptom_degrades_and_gets_no_repair(serves, facts, named
     found = concluded(serves=serves, **facts)
     assert (found.verdict, found.diagnosis.remedy) == (Verdict.DEGRADED, Remedy.NONE)
     assert named in found.diagnosis.why
+
+
+def test_the_elections_around_a_run_do_not_spoil_its_result():
+    survey = replace(surveyed(symptoms=Symptoms(elections=9, elected_ago=5)), taken_at="2026-01-01T00:02:00Z")
+    assert diagnose_and_verify(survey, RecoverOptions()).verdict is Verdict.HEALTHY
 
 
 def test_an_unhealthy_member_without_a_known_cause_reports_its_warnings_and_is_repaired():

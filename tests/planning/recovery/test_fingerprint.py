@@ -11,11 +11,17 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import Lease, RunDir, RunManifest, Survey
 from fleetrecover.flows.recovery.flow import refuse_if_plan_changed
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.recovery.fingerprint import build_fingerprint_basis, describe_basis_changes, fingerprint
+from fleetrecover.planning.recovery.fingerprint import (
+    build_fingerprint_basis,
+    describe_basis_changes,
+    describe_plan_changes,
+    fingerprint,
+)
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.steps import AddMember, BackUpData, Fence, Join, KeepElsewhere, StartOriginal, Step
+from fleetrecover.steps import AddMember, BackUpData, Fence, Join, KeepElsewhere, RemoveMember, StartOriginal, Step
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish, planned
+from tests.golden.fleets import serving, wiped_last
 from tests.planning.builders import (
     ATTACHING_UNIT,
     RECREATING_UNIT,
@@ -261,3 +267,17 @@ def test_a_start_is_fingerprinted_only_if_it_changes_the_container_or_restart_po
     start = next(step for step in plan.steps if isinstance(step, StartOriginal) and step.node == "n1")
     told = build_fingerprint_basis(seen, altered(plan, start, replace(start, container_id=own, restart_policy=policy)))
     assert (f"StartOriginal on n1, restart policy {policy}" in told.values()) is counts
+
+
+def test_a_new_leader_does_not_change_the_order_of_the_confirmed_steps() -> None:
+    survey = wiped_last(serving()).survey()
+    plan = plan_for_survey(survey)
+
+    def through(contact: str) -> Plan:
+        def move(step: Step) -> Step:
+            return replace(step, node=contact) if isinstance(step, RemoveMember) else step
+
+        stages = (replace(each, lanes=tuple(tuple(map(move, lane)) for lane in each.lanes)) for each in plan.stages)
+        return replace(plan, stages=tuple(stages))
+
+    assert describe_plan_changes(survey, through("n1"), survey, through("n4")) == ()
