@@ -14,8 +14,8 @@ from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idle_unwritable_host
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.quota import list_hosts_over_quota
 from fleetrecover.cluster.runs import can_undo
+from fleetrecover.cluster.symptoms import list_hosts_over_quota
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.merging import label_with_hosts, merge_steps, steps_of
 from fleetrecover.diagnosis.quorum_held import would_clear_nospace_alarm

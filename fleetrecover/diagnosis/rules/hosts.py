@@ -6,8 +6,13 @@ from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.distributions import needs_kubeadm_join
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_blocked_by_full_disk, is_data_dir_read_only
-from fleetrecover.cluster.quota import list_hosts_over_quota, member_quota_bytes
-from fleetrecover.cluster.symptoms import NOSPACE, has_lost_address, raised_alarm_kinds
+from fleetrecover.cluster.symptoms import (
+    NOSPACE,
+    has_lost_address,
+    list_hosts_over_quota,
+    member_quota_bytes,
+    raised_alarm_kinds,
+)
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild_findings, server_install_findings

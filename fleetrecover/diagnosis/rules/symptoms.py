@@ -11,6 +11,7 @@ from fleetrecover.cluster.members import addresses_of, host_of_url, live_members
 from fleetrecover.cluster.obstacles import cannot_run_etcd, unresolved_exit_error
 from fleetrecover.cluster.placement import find_misplaced_members
 from fleetrecover.cluster.removed_members import find_returned_members
+from fleetrecover.cluster.runs import list_runs
 from fleetrecover.cluster.symptoms import (
     FREQUENT_ELECTIONS,
     has_fault_outlasting_recovery,
@@ -96,7 +97,7 @@ def _frequent_election_findings(survey: Survey) -> Iterator[Finding]:
 def _has_recent_run(survey: Survey) -> bool:
     """Return whether the log's window may reach back to a run. Its outage, and its own restarts, explain the elections."""
     now = parse_iso_timestamp(survey.taken_at) or 0.0
-    starts = (parse_run_start_time(run_dir.run) for node in survey.nodes for run_dir in node.run_dirs)
+    starts = (parse_run_start_time(run.id) for run in list_runs(survey))
     return any(start is not None and abs(now - start.timestamp()) < 2 * WINDOW for start in starts)
 
 

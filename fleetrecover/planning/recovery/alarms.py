@@ -5,9 +5,15 @@ from collections.abc import Collection, Iterable, Sequence
 from fleetrecover.cluster.distributions import lacks_etcd_binaries
 from fleetrecover.cluster.obstacles import SPACE_MARGIN
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.quota import list_hosts_over_quota, member_quota_bytes, nospace_alarm_of
 from fleetrecover.cluster.runs import run_paths_and_data_dir
-from fleetrecover.cluster.symptoms import CORRUPT, NOSPACE, raised_alarm_kinds
+from fleetrecover.cluster.symptoms import (
+    CORRUPT,
+    NOSPACE,
+    list_hosts_over_quota,
+    member_quota_bytes,
+    nospace_alarm_of,
+    raised_alarm_kinds,
+)
 from fleetrecover.diagnosis.quorum_held import would_clear_nospace_alarm
 from fleetrecover.diagnosis.rules.distributions import require_etcd_binaries
 from fleetrecover.errors import Refused

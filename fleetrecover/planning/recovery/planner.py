@@ -160,7 +160,6 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
     note_unused_bump_option(ctx, ctx.revision_bump)
     second_cluster = note_second_cluster_risk(ctx, rebuilds=ctx.rebuilds_cluster)
     closing = control_plane = None
-    catching_up = announce_defragmentation(ctx, joins)
     if ctx.remedy is not Remedy.NONE:
         stages = with_certificates_stage(ctx, with_create_instance_steps(ctx, stages))
         stages = with_free_space_stage(ctx, _with_systemd_unit_stages(ctx, stages), joins)
@@ -182,6 +181,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
         ]
         closing = build_stage("finish", _("Mark the run as finished"), lanes)
         stages = [plan_cancel_idle_undos(ctx.survey, ctx.run), *stages]
+    catching_up = announce_defragmentation(ctx, joins)
     planned = with_api_servers_to_end(ctx.survey, stages)
     ctx.notes.extend(api_server_end_notes(planned))
     steps = [step for stage in planned for step in stage.steps]

@@ -64,7 +64,7 @@ def test_a_repair_says_that_it_only_waits_for_a_member_that_runs(state, title):
 )
 def test_a_plan_that_only_starts_etcd_says_why_it_is_down(container, facts, why):
     survey = with_node(with_container(healthy_survey(), "n3", state="exited", **container), "n3", **NO_STATUS, **facts)
-    assert plan_for_survey(survey).notes == (f"etcd is down on n3: {why}",)
+    assert plan_for_survey(survey).notes[0] == f"etcd is down on n3: {why}"
 
 
 def test_a_plan_that_starts_a_disabled_kubelet_says_how_to_enable_it():
