@@ -12,7 +12,8 @@
 | from | with `--off`: `recover --from HOST` on a terminal, without an inventory. Each answer is typed at once |
 | remote | `auto` from a bastion behind `--mbit` and `--rtt`, while the other contenders have a direct connection |
 | writable-first | a reseed with `--writable-first` |
-| other | with `--against`: `auto` by that `fleetrecover`, such as the last release |
+| fab | the runbook's block of `fab` tasks, from `fence` to `verify` |
+| other, other-fab | with `--against`: `auto` and `fab` by that installation, such as the last release |
 | runbook | a careful bash script of the runbook (runbook.sh), one kept connection to each host |
 | ansible | a playbook of it (runbook.yml), with pipelining and kept connections; from `pip install ansible-core` |
 
@@ -164,6 +165,17 @@ def other_version(program: str, scene: Scene) -> None:
     scene.run(program, *arguments, "--yes", scene.lab.name, "--method", "auto", PYTHONPATH="")
 
 
+def fab_tasks(program: str, scene: Scene) -> None:
+    """Type the block of docs/runbook.md, with the `fab` that is installed beside that program."""
+    (scene.directory / "fabfile.py").write_text("from fleetrecover.tasks import *\n")
+    joins = ["member-add", "join", "promote"] * (len(scene.lab.hosts) - 1)
+    tasks = ["fence", "--yes", scene.lab.name, "keep-data", "reset", "start", *joins, "verify"]
+    fab, inventory = Path(program).with_name("fab"), scene.directory / "hosts.toml"
+    scene.run(
+        str(fab), f"--search-root={scene.directory}", *tasks, PYTHONPATH="", FLEETRECOVER_INVENTORY=str(inventory)
+    )
+
+
 def confirmed(scene: Scene) -> None:
     """Recover on a terminal, and note when the confirmation is typed."""
 
@@ -241,6 +253,7 @@ CONTENDERS: dict[str, Callable[[Scene], None]] = {
     "reseed": ours("reseed"),
     "writable-first": ours("reseed", "--writable-first"),
     "reset": ours("reset"),
+    "fab": partial(fab_tasks, sys.executable),
     "runbook": runbook,
     "ansible": ansible,
 }
@@ -536,7 +549,8 @@ def main() -> None:
     given = _arguments()
     if given.against:
         CONTENDERS["other"] = partial(other_version, given.against)
-        given.only.append("other")
+        CONTENDERS["other-fab"] = partial(fab_tasks, given.against)
+        given.only += [other for own, other in (("auto", "other"), ("fab", "other-fab")) if own in given.only]
     flags = [QUOTA]
     if given.entries > 90_000:  # by default, etcd takes a snapshot after 100,000
         flags.append(f"--snapshot-count={2 * given.entries}")
