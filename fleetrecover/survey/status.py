@@ -55,13 +55,16 @@ def _health_and_member_probes(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
 
 
 def probes_after_status(fleet: Fleet, reader: NodeReader, node: NodeFacts, status: Result) -> tuple[Probe[Any], ...]:
-    """Return the follow-up probes for a member with this status; empty if it has no leader."""
+    """Return the follow-up probes for a member with this status; empty if it has no leader, or has failed the read."""
     asked = status_probe(fleet, node)
     endpoint = reader.try_parse(asked, status)[0] if asked is not None else None
     container = find_running_etcd(fleet, node)
     if endpoint is None or not endpoint.leader or container is None:
         return ()
     ctl = runtime_of(fleet, node.host).etcdctl(container)
+    health = reader.ahead.get(ctl.query_health().command)
+    if health is not None and health.exit_code != 0:  # as on a learner, where the member list would only time out
+        return ()
     return *_health_and_member_probes(ctl), *(
         () if endpoint.is_alarm_free else (ctl.list_alarms().only_after_success(),)
     )

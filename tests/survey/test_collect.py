@@ -65,6 +65,18 @@ def test_the_leader_is_queried_again_after_a_read_times_out(leader_then):
     assert seen.status.problem == ("x is unhealthy: context deadline exceeded" if leader_then else "it has no leader")
 
 
+@pytest.mark.parametrize("is_healthy", [True, False])
+def test_only_a_member_that_serves_reads_is_asked_for_the_member_list(is_healthy):
+    """etcdctl retries that request on a learner until it times out."""
+    answers = {"containers": sound(2)["containers"].replace('"exited"', '"running"')}
+    if not is_healthy:
+        answers["endpoint-health"] = failed(1, "x is unhealthy: etcdserver: rpc not supported for learner")
+    transport = FakeTransport({"etcd2": sound(2) | live(2) | answers})
+    [seen] = take_survey(Fleet("prod", (Host("etcd2", "10.0.0.2"),)), transport).nodes
+    assert seen.is_healthy == is_healthy
+    assert [each.command.name for each in transport.asked].count("member-list") == is_healthy
+
+
 @pytest.mark.parametrize(("commit_then", "skips"), [(20, True), (21, False), (None, False)])
 def test_a_member_that_seems_to_skip_writes_is_asked_for_its_commit_index_again(monkeypatch, commit_then, skips):
     """A lease that is granted between the reads of the WAL and the database moves the index, and not the revision."""
