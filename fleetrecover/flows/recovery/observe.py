@@ -331,11 +331,11 @@ def reconcile_with_earlier_runs(survey: Survey, options: RecoverOptions) -> tupl
 def survey_until_settled(
     fleet: Fleet, transport: Transport, sleep: Callable[[float], None] = time.sleep, cache: ReadCache | None = None
 ) -> Survey:
-    """Take a survey, and repeat it up to twice after an election timeout if the cluster's state may be changing.
+    """Take a survey, and repeat it up to twice if the cluster's state may be changing.
 
     A member can name a leader although nothing commits: a follower drops a silent leader only after one to two election
     timeouts, and a leader steps down after one. Likewise, an unhealthy member that is ahead of the live cluster may
-    just have advanced during the survey.
+    just have advanced during the survey, which the next one shows without a wait.
     """
     cache = cache or ReadCache()
     # Another survey would wait for the dead hosts once more.
@@ -348,9 +348,11 @@ def survey_until_settled(
         may_be_ahead = not all(has_cluster_caught_up(survey, name) for name in before)
         # A member that denies the read gives the same answer after any wait.
         may_lose_leader = any(not has_etcd_denied_access(node) for node in unhealthy_nodes_with_leader(survey))
-        if not may_lose_leader and not may_be_ahead and not is_reported_leader_stopped(survey):
+        awaits_election = may_lose_leader or is_reported_leader_stopped(survey)
+        if not awaits_election and not may_be_ahead:
             break
-        sleep(pause)
+        if awaits_election or survey.decided:
+            sleep(pause)
         survey = replace(take_survey(fleet, transport, cache=cache), decided=before)
     return read_removals_from_journals(survey)
 

@@ -16,18 +16,21 @@ def seen_with(cluster, follower):
 
 
 @pytest.mark.parametrize(
-    ("positions", "surveys", "is_ahead"),
+    ("positions", "surveys", "pauses", "is_ahead"),
     [
-        pytest.param([(20, 24), (30, 34), (40, 44)], 2, False, id="clients write"),
-        pytest.param([(20, 24), (22, 24), (24, 24)], 3, False, id="the cluster catches up late"),
-        pytest.param([(20, 24), (20, 24), (20, 24)], 3, True, id="it is ahead"),
+        pytest.param([(20, 24), (30, 34), (40, 44)], 2, 0, False, id="clients write"),
+        pytest.param([(20, 24), (22, 24), (24, 24)], 3, 1, False, id="the cluster catches up late"),
+        pytest.param([(20, 24), (20, 24), (20, 24)], 3, 1, True, id="it is ahead"),
     ],
 )
-def test_how_often_a_member_that_seems_ahead_is_surveyed(monkeypatch, positions, surveys, is_ahead):
+def test_how_often_a_member_that_seems_ahead_is_surveyed(monkeypatch, positions, surveys, pauses, is_ahead):
     waiting = [seen_with(*each) for each in positions]
     monkeypatch.setattr(observe, "take_survey", lambda *_, **__: waiting.pop(0))
-    settled = observe.survey_until_settled(waiting[0].fleet, None, lambda _: None)
-    assert (len(positions) - len(waiting), bool(find_nodes_ahead_of_cluster(settled))) == (surveys, is_ahead)
+    slept = []
+    settled = observe.survey_until_settled(waiting[0].fleet, None, slept.append)
+    assert len(positions) - len(waiting) == surveys
+    assert len(slept) == pauses
+    assert bool(find_nodes_ahead_of_cluster(settled)) == is_ahead
 
 
 def test_the_survey_of_a_new_inventory_takes_the_place_of_only_the_first(monkeypatch):
