@@ -50,6 +50,7 @@ lazy from fleetrecover.util import parsing
 lazy from fleetrecover.util.moments import Moment, format_time_with_zone, parse_revision_or_time
 
 if TYPE_CHECKING:  # a dataclass would load the lazy imports that its fields name
+    from fleetrecover.etcd.wal import Bookmark
     from fleetrecover.model import Fleet, Transport
     from fleetrecover.remote.etcd_login import LoginTransport
 
@@ -95,6 +96,8 @@ class GlobalOptions:
     """The transport that takes etcd's password, as long as the command may ask for that and start over."""
     goes_on_from: FleetRecoverError | None = None
     """The refusal whose suggested command `recover` is running by itself, until that command has a plan."""
+    bookmarks: dict[str, Bookmark] = field(default_factory=dict)
+    """Where the reading of each WAL has ended, so that the next task of one `fab` command reads on from there."""
     _consoles: dict[bool, Any] = field(default_factory=dict)
 
     @cached_property

@@ -65,7 +65,7 @@ class ReadCache:
     silent: dict[str, Sighting] = field(default_factory=dict)  # the addresses that the nodes found silent
     outdated: Survey | None = None  # the next survey tries its silent addresses again
     of_new_inventory: Survey | None = None  # `recover --from` has just taken it, and begins with it
-    _marks: dict[str, Bookmark] = field(default_factory=dict)
+    bookmarks: dict[str, Bookmark] = field(default_factory=dict)  # by node; each checks that the log is still the same
     _data: dict[str, tuple[str, str, bytes, NodeFacts]] = field(default_factory=dict)
     _images: dict[tuple[str, Command], Result] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
@@ -84,11 +84,11 @@ class ReadCache:
     def bookmark(self, name: str) -> Bookmark:
         """Return where the reading of a node's WAL ended."""
         with self._lock:
-            return self._marks.setdefault(name, Bookmark())
+            return self.bookmarks.setdefault(name, Bookmark())
 
     def with_bookmark_only(self, name: str, new_name: str) -> ReadCache:
         """Return a new cache that reads a node's WAL on from here, for an inventory that gives the node another name."""
-        return ReadCache(_marks={new_name: self.bookmark(name)})
+        return ReadCache(bookmarks={new_name: self.bookmark(name)})
 
     def read_caching_images[T](self, reader: NodeReader, probe: Probe[T]) -> T:
         """Run a probe. Results about images are cached, because images are immutable."""

@@ -8,6 +8,7 @@ import pytest
 from benchmarks.recovery import linked, lose_most
 from fleetrecover import limits
 from fleetrecover.cli import root
+from fleetrecover.cli.context import settings
 from fleetrecover.diagnosis.verification import expect_all_hosts_as_members
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.flows.verification import verify_cluster
@@ -70,3 +71,23 @@ def test_recover_from_connects_to_the_peers_before_it_reads_the_wal_and_reads_th
         monkeypatch.setenv("FLEETRECOVER_SSH_CONFIG", str(path / "ssh_config"))
         assert root.run_command_line(["recover", "--from", lab.host(survivor).address, "--dry-run"]) == 0
     assert events == [*["connect"] * 3, "whole WAL", "rest of the WAL"]
+
+
+def test_the_tasks_of_one_fab_command_read_the_wal_once(fleet, tmp_path, monkeypatch):
+    lab, _ = fleet(3, "3.4.23")
+    lab.client().fill("/bulk/", 4000, 10_000)
+    acknowledged, survivor = lose_most(lab)
+    whole, finish = [], Bookmark._fetch_and_read_log
+
+    def read(bookmark, reader, needed, fetch):
+        if not reader.names:
+            whole.append(needed)
+        return finish(bookmark, reader, needed, fetch)
+
+    monkeypatch.setattr(Bookmark, "_fetch_and_read_log", read)
+    monkeypatch.setattr(settings, "bookmarks", {})
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
+    for task in ("fence", "keep-data", "reset", "start"):
+        assert root.run_command_line(["--inventory", str(lab.inventory), "step", task, "--yes", lab.name]) == 0
+    assert len(whole) == 1
+    assert not lab.client().verify(acknowledged, survivor).missing

@@ -490,13 +490,16 @@ def step(
             answer = cluster
         require_confirmation(cluster, answer)
 
+    def build_environment(command: str) -> RecoverEnvironment:
+        return build_recover_environment(fleet, transport, yes, command, ReadCache(bookmarks=settings.bookmarks))
+
     with open_fleet() as (fleet, transport), _rewrite_hints_for_fab(task, survivor):
-        with_words = replace(build_recover_environment(fleet, transport, yes, task), confirm=confirm)
+        with_words = replace(build_environment(task), confirm=confirm)
         options = build_recover_options(dead, survivor, method="reset")
         outcomes = single_step.run_task_steps(with_words, options, task, host)
         report = None
         if is_last and not settings.dry_run:
-            report, result_text = _finish_run(build_recover_environment(fleet, transport, yes, f"fab {task}"), options)
+            report, result_text = _finish_run(build_environment(f"fab {task}"), options)
     _print_task_result(task, done, outcomes, result_text, report)
     # Missing hosts must not end the runbook's block. `verify` has the exit code for them.
     if report is not None and report.exit_code != Degraded.code:

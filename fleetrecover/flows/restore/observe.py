@@ -29,8 +29,8 @@ from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
 from fleetrecover.errors import FleetRecoverError, FormatError, InputError, Refused, RemoteError, Undetermined
+from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.facts import RESTORE, NodeFacts, Survey
-from fleetrecover.flows.history import open_history_reader
 from fleetrecover.flows.new_hosts import (
     DefinitionFinder,
     collect_definition_needs,
@@ -77,6 +77,7 @@ from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch_directory
 lazy from fleetrecover.cluster.x509 import creation_time_of_ca
+lazy from fleetrecover.flows.history import open_history_reader
 
 _RKE_RESTORES_AGAIN = _(
     "this brings back only etcd. RKE knows none of these addresses, so it must restore the snapshot again before "
@@ -154,13 +155,14 @@ class RestorePlanner:
     later_writes: tuple[str, ...] | None = None
     _: KW_ONLY
     attached: Attachments | None = None
+    bookmarks: dict[str, Bookmark] = field(default_factory=dict)  # so that the second survey reads on from the first
     snapshot_reads: ReadCache = field(default_factory=ReadCache)  # of the search, for the run's ending
     moves: tuple[str, ...] | None = None  # the plan's note on the snapshots that will move
     rke_state: RkeSource | None = None  # set if RKE has to restore the snapshot again
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
-        cache = ReadCache(hints=HostHints(data_dirs=self.places, is_for_restore=True))
+        cache = ReadCache(hints=HostHints(data_dirs=self.places, is_for_restore=True), bookmarks=self.bookmarks)
         survey = take_survey(self.env.fleet, self.env.transport, cache=cache)
         refuse_missing_permissions(survey.nodes)
         survey = resolve_open_undos(survey, resolve_dead_arguments(survey, RecoverOptions(self.options.dead)).dead)
