@@ -8,7 +8,7 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.fanout import fan_out
-from fleetrecover.runtime import mask_script_passwords
+lazy from fleetrecover.runtime import mask_script_passwords
 
 
 def resolve_ssh_targets(fleet: Fleet, settings: TargetResolver | None = None) -> list[tuple[Host, Target]]:

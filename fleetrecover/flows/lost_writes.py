@@ -20,9 +20,21 @@ from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.etcd.requests import Grants, Request, read_leases_and_permissions
 from fleetrecover.facts import KeptData, NodeFacts, Survey
-from fleetrecover.flows.history import HistoryReader, OpenHistory, open_history_reader
-from fleetrecover.history.replay import replay_wal
-from fleetrecover.history.undelete.lost_writes import (
+from fleetrecover.language import Ours, _, join_text
+from fleetrecover.language.message import join_paragraphs
+from fleetrecover.model import Transport
+from fleetrecover.shell import probes
+from fleetrecover.shell.history import StoredKey, split_into_txn_batches
+from fleetrecover.shell.syntax import quote
+from fleetrecover.snapshots.transfer import ignore_progress
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.run_names import short_run_id
+from fleetrecover.util.signals import scratch_directory
+from fleetrecover.util.text import parse_version_numbers
+lazy from fleetrecover.flows.history import HistoryReader, OpenHistory, open_history_reader
+lazy from fleetrecover.history.replay import replay_wal
+lazy from fleetrecover.history.undelete.lost_writes import (
     LostWrites,
     append_lost_keys,
     classify_lost_writes,
@@ -34,22 +46,10 @@ from fleetrecover.history.undelete.lost_writes import (
     undelete_from_backup_advice,
     with_later_deletions_applied,
 )
-from fleetrecover.language import Ours, _, join_text
-from fleetrecover.language.message import join_paragraphs
-from fleetrecover.model import Transport
-from fleetrecover.shell import probes
-from fleetrecover.shell.history import StoredKey, split_into_txn_batches
-from fleetrecover.shell.syntax import quote
-from fleetrecover.snapshots.reach import query_member_files
-from fleetrecover.snapshots.transfer import ignore_progress
-from fleetrecover.snapshots.wal_copy import WalCopier
-from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.kept_data import probe_run_backups, read_backup_file_list
-from fleetrecover.survey.live import RunningMember
-from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util.run_names import short_run_id
-from fleetrecover.util.signals import scratch_directory
-from fleetrecover.util.text import parse_version_numbers
+lazy from fleetrecover.snapshots.reach import query_member_files
+lazy from fleetrecover.snapshots.wal_copy import WalCopier
+lazy from fleetrecover.survey.kept_data import probe_run_backups, read_backup_file_list
+lazy from fleetrecover.survey.live import RunningMember
 
 
 class _NoNotes:

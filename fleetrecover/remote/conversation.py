@@ -18,8 +18,8 @@ from fleetrecover.remote import failures
 from fleetrecover.remote.credentials import is_boot_message
 from fleetrecover.remote.reach import Reach, record_connection_stage
 from fleetrecover.remote.script import OPENING, BatchScript, Cutter, Flood, build_batch_script, round_up_timeout
-from fleetrecover.runtime import manual
 from fleetrecover.shell.login_shell import PLAIN, LoginShell
+lazy from fleetrecover.runtime import manual
 
 _AT_ONCE = 4 * bounds.MIB
 _CHUNK = 256 * 1024

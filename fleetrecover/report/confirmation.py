@@ -12,7 +12,6 @@ from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import Ours, _, code_to_message, format_text, join_text, pluralize
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestorePlan
-from fleetrecover.planning.undo.planner import UndoPlan
 from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.report.losses import leased_key_warning_rows, loss_rows_for_prompt
 from fleetrecover.report.overview import COLOURS, print_labelled
@@ -37,6 +36,7 @@ from fleetrecover.steps import (
 )
 from fleetrecover.util.run_names import short_run_id
 from fleetrecover.util.timestamps import format_utc_timestamp
+lazy from fleetrecover.planning.undo.planner import UndoPlan
 
 NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""

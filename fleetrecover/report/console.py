@@ -42,12 +42,12 @@ from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.revision import explain_revision_change, format_revision_warning
 from fleetrecover.report.tables import Column, Row, print_labelled_command, print_table, print_wrapped
 from fleetrecover.report.terminal import translate_and_escape
-from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.report.waits import Waits
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Fence, OpenRun, Stage, Step
 from fleetrecover.steps.labels import format_time_limit, headline_and_explanation, step_display_name, step_time_limit
 from fleetrecover.util.run_names import short_run_id
+lazy from fleetrecover.report.timeline import Session, Timeline
 
 _COLUMNS = (
     Column(_("node")),

@@ -7,12 +7,12 @@ from fleetrecover.cluster.replica import DataLoss, Replica
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.history.undelete.lost_writes import describe_writes_left_behind
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, join_text, ngettext, pluralize
 from fleetrecover.planning.data_loss import assess_recovery_loss, find_outvoted_nodes
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, find_loss_window
+lazy from fleetrecover.history.undelete.lost_writes import describe_writes_left_behind
 
 _CHOSEN = _("yes (you chose the survivor)")
 

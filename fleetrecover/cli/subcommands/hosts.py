@@ -17,5 +17,4 @@ def hosts() -> None:
     if settings.json:
         print_json(ssh_settings_document(fleet, reached))
         return
-    for line in format_ssh_settings(fleet, reached):
-        settings.out.print(line, markup=False, soft_wrap=True)
+    settings.out.print(*format_ssh_settings(fleet, reached), sep="\n", markup=False, soft_wrap=True)
