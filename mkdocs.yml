@@ -60,7 +60,7 @@ nav:
   - Outage: [recover.md, options.md, troubleshooting.md, clients.md, runbook.md, snapshots.md, history.md]
   - Setup: [install.md, inventory.md, ssh.md, automation.md]
   - Preparation: [check.md, lab.md]
-  - Platforms and versions: [rke.md, runtimes.md, versions.md]
+  - Platforms and versions: [rke.md, kubeadm.md, runtimes.md, versions.md]
   - Background: [data-loss.md, how-it-works.md, testing.md]
   - Reference:
       - Overview: reference.md

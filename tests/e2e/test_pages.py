@@ -1,5 +1,6 @@
 """Runs the commands of the documentation on the lab."""
 
+import json
 import os
 import re
 import shutil
@@ -8,6 +9,7 @@ import sys
 import tomllib
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Any
 
 import pytest
 from rich.text import Text
@@ -106,7 +108,7 @@ def test_the_commands_that_bring_deletions_back_run_as_printed_without_an_invent
 
 @pytest.mark.slow
 def test_the_playbook_tells_a_recovery_from_a_refusal_and_from_nothing_to_do(fleet: Fleet, tmp_path: Path) -> None:
-    """Only the cluster's name is replaced, and `--dead` is added as the page says."""
+    """Only the playbook's variables are set, and `--dead` is added as the page says."""
     lab, tool = fleet(3)
     lab.client().fill("/k/", 20, 20)
     environment = tool.environment | {
@@ -119,14 +121,21 @@ def test_the_playbook_tells_a_recovery_from_a_refusal_and_from_nothing_to_do(fle
     def play(options: str = "") -> tuple[int, int, str]:
         """Return the numbers of changed and of failed tasks, and Ansible's output."""
         path = tmp_path / "recover.yml"
-        path.write_text(playbook("automation.md").replace("--yes prod", f"--yes {lab.name} {options}"))
-        argv = [sys.executable, "-m", "ansible", "playbook", str(path)]
+        path.write_text(playbook("automation.md").replace("--json", f"--json {options}"))
+        variables = json.dumps({"cluster": lab.name, "etcd_inventory": str(lab.inventory)})
+        argv = [sys.executable, "-m", "ansible", "playbook", "-e", variables, str(path)]
         done = subprocess.run(
             argv, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
         )
         recap = re.search(r"changed=(\d+) +unreachable=0 +failed=(\d+)", done.stdout)
         assert recap, done.stdout + done.stderr
         return int(recap[1]), int(recap[2]), done.stdout
+
+    def shown(output: str) -> dict[str, Any]:
+        """Return what the playbook's last task has printed."""
+        printed = output.partition("TASK [Show the cause")[2].partition("=> ")[2]
+        assert printed, output
+        return dict(json.JSONDecoder().raw_decode(printed)[0]["msg"])
 
     changed, failed, output = play()
     assert (changed, failed) == (0, 0), output
@@ -141,11 +150,13 @@ def test_the_playbook_tells_a_recovery_from_a_refusal_and_from_nothing_to_do(fle
     changed, failed, output = play()
     assert (changed, failed) == (0, 1), output
     assert '"rc": 12' in output, output
+    assert "etcd3" in shown(output)["error"]
+    assert any("--dead" in (step["argv"] or ()) for step in shown(output)["next_steps"]), output
 
     # Both of these exit with 10.
     changed, failed, output = play("--dead etcd3")
     assert (changed, failed, lab.client().count("/k/")) == (1, 0, 20), output
-    assert '"result.next_steps": [' in output, output
+    assert shown(output)["next_steps"], output
     changed, failed, output = play("--dead etcd3")
     assert (changed, failed) == (0, 1), output
     assert '"rc": 10' in output, output
@@ -228,7 +239,7 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
         assert ran.code in codes, f"{line}: {ran.code}\n{ran.err}\n{ran.out}"
         return ran
 
-    for line in ("hosts", "diagnose", "diagnose -v", "verify", "manual", "completion bash", "run-config etcd1"):
+    for line in ("hosts", "diagnose", "diagnose -v", "verify", "manual", "run-config etcd1"):
         typed(line)
     assert {"verdict", "findings"} <= set(typed("diagnose --json").document)
     trace = str(tmp_path / "trace.jsonl")

@@ -130,6 +130,15 @@ def test_the_inventory_page_names_every_key_of_the_example() -> None:
         assert keys <= set(re.findall(r"`(\w+)`", (ROOT / "docs" / name).read_text(encoding="utf-8")))
 
 
+@pytest.mark.parametrize("name", ["check.md", "check.zh.md"])
+def test_the_page_on_checks_lists_every_metric(name: str) -> None:
+    text = (ROOT / "docs" / name).read_text(encoding="utf-8")
+    listed = re.findall(r"`(\w+)`", " ".join(re.findall(r"(?m)^\| (`[^|]+)\|", text)))
+    written = set(re.findall(r'"fleetrecover_(\w+)":', (ROOT / "fleetrecover/report/metrics.py").read_text()))
+    assert set(listed) == written
+    assert set(re.findall(r"fleetrecover_(\w+)", text)) <= written
+
+
 def test_each_command_and_exit_code_has_its_page_in_both_languages(pages: Path) -> None:
     base = pages / "reference"
     kinds = [
