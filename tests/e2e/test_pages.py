@@ -276,6 +276,7 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
         typed(line)
     typed("snapshot prune --keep 6", more=yes)
     typed("check")
+    typed("check -v")
     typed("check --without etcd2")
     [cron] = [line for line in left if "--prometheus" in line]
     typed(cron, "check", "--inventory", str(lab.inventory), "--prometheus", str(tmp_path / "check.prom"))
