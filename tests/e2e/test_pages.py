@@ -204,6 +204,7 @@ ELSEWHERE = {
     "recover --work-dir /mnt/spare",  # test_data_directories.py
     "recover --image IMAGE",  # test_certificates.py
     "diagnose --trial",  # test_trial.py
+    "check --trial",  # test_check_trial.py
     "undelete --from NODE:BACKUP",  # test_lost_writes.py
     "undelete --prefix /app/ --at 8812",  # test_history.py
     "undelete --object secret/shop/db",  # test_undelete.py

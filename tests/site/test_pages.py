@@ -268,7 +268,7 @@ def test_the_site_is_built_without_a_warning_and_loads_nothing_from_elsewhere() 
 
 
 def test_every_module_that_the_design_names_exists() -> None:
-    named = set(re.findall(r"`([\w/]+\.py)`", (ROOT / "docs/design.md").read_text()))
+    named = set(re.findall(r"`(?!tests/)([\w/]+\.py)`", (ROOT / "docs/design.md").read_text()))
     assert len(named) > 30
     assert [name for name in named if not (ROOT / "fleetrecover" / name).exists()] == []
 
