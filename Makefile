@@ -10,10 +10,13 @@ PROBE := $(BIN)/python -m fleetrecover.lab.install --probe
 # hundreds of processes are started by the tests: none compiles the sources anew, whatever the machine's default is
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help drill test combinations test-all durations check lint types types-macos unit lab-tools test-tools slow-tools browser shellcheck e2e generated fault-matrix soak mutants wheel pyz deb docs clean
+.PHONY: help install drill test combinations test-all durations check lint types types-macos unit lab-tools test-tools slow-tools browser shellcheck e2e generated fault-matrix soak mutants wheel archive deb docs clean
 
 help:  ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
+
+install:  ## link fleetrecover and fab into ~/.local/bin; needs no root, and fetches Python 3.15 if it is missing
+	@scripts/install.sh
 
 $(READY): requirements-test.txt pyproject.toml scripts/bootstrap.sh
 	@VENV=$(VENV) scripts/bootstrap.sh
@@ -101,10 +104,10 @@ roundtrip: $(READY)  ## 500 generated containers, rebuilt and compared on a real
 wheel: $(READY)  ## dist/fleetrecover-VERSION-py3-none-any.whl: for pip, pipx or uv
 	@$(BIN)/python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir dist .
 
-pyz: $(READY)  ## dist/fleetrecover.pyz: one file for a workstation that has Python and no pip
-	@$(BIN)/python scripts/pyz.py $(ARGS)
+archive: $(READY)  ## dist/fleetrecover-VERSION-linux-ARCH.tar.gz: one file with its own Python, for a workstation without network
+	@$(BIN)/python scripts/archive.py
 
-deb: $(READY)  ## dist/fleetrecover_VERSION_ARCH.deb: for a Debian or Ubuntu workstation without network
+deb: archive  ## dist/fleetrecover_VERSION_ARCH.deb: the archive as a package for Debian or Ubuntu
 	@$(BIN)/python scripts/deb.py $(ARGS)
 
 docs: $(READY) .venv-docs/.ready  ## the site, in English and Chinese: site/index.html

@@ -1,90 +1,58 @@
-"""Make dist/fleetrecover_VERSION_ARCH.deb: the program with all that it needs, for a Debian or Ubuntu bastion without network.
+"""Make dist/fleetrecover_VERSION_ARCH.deb from the archive of `scripts/archive.py`, with a manual page and completions.
 
-    python scripts/deb.py [TARGET.deb]
-
-What is packed is what `scripts/pyz.py` packs, in a private directory, so that no Python package of the system is touched or
-needed. Compiled modules are for one version of Python: the program runs with that one from PATH, such as `python3.15`.
-The package only recommends it, because most releases of Debian and Ubuntu do not have it.
+Only `fleetrecover` is linked into /usr/bin, because /usr/bin/fab belongs to Debian's package `fabric`.
 """
 
-import compileall
+import argparse
 import gzip
 import os
-import py_compile
 import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
-from importlib.metadata import Distribution
 from pathlib import Path
 
-from pyz import ROOT, distributions, files
-
-sys.path.insert(0, str(ROOT))
+from archive import ARCHIVE, GLIBC_MINOR, HOME, NAME, ROOT
 
 from fleetrecover import __version__
 from fleetrecover.cli import manpage
 from fleetrecover.cli.root import build_click_group
 
-PYTHON = f"python3.{sys.version_info[1]}"
-HOME = "usr/lib/fleetrecover"
-LAUNCHER = f"""#!/usr/bin/env -S {PYTHON} -I
-import sys
-sys.path.insert(0, "/{HOME}/site")
-from fleetrecover.cli.entry import main
-main()
-"""
 CONTROL = """Package: fleetrecover
 Version: {version}
 Architecture: {architecture}
 Maintainer: the authors of fleetrecover <fleetrecover@localhost>
 Installed-Size: {size}
-Depends: libc6 (>= 2.28)
-Recommends: {python}, openssh-client
+Depends: libc6 (>= 2.{glibc_minor}), libgcc-s1 | libgcc1
+Recommends: openssh-client
 Section: admin
 Priority: optional
 Description: brings an etcd cluster back from permanent quorum loss
  One command on a bastion surveys all members over SSH, chooses the one that
  knows the most, brings the cluster back from it and proves what it did.
  .
- Its Python packages lie in a directory of its own: it needs only {python}
- in PATH, and no network.
+ It has its own Python and libraries, and uses none of the system's.
 """
-COPYRIGHT = """Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
+COPYRIGHT = f"""Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
 Upstream-Name: fleetrecover
 
 Files: *
 Copyright: the authors of fleetrecover
 License: Apache-2.0
  On Debian systems the text is in /usr/share/common-licenses/Apache-2.0.
+
+Files: {HOME[1:]}/python/*
+Copyright: the authors of each part
+License: various
+ {HOME}/licenses/README lists the parts and their licences.
+ The texts are beside it.
 """
 
 
 def architecture() -> str:
     """amd64, arm64, …"""
     return subprocess.run(["dpkg", "--print-architecture"], capture_output=True, text=True, check=True).stdout.strip()
-
-
-def licence(found: Distribution) -> str:
-    """What a distribution says its licence is: an expression, a classifier, or a line of its own."""
-    about = found.metadata
-    classes = [line.rpartition(" :: ")[2] for line in about.get_all("Classifier") or () if line.startswith("License")]
-    said = about.get("License-Expression") or ", ".join(classes) or about.get("License") or "see its files"
-    return said.splitlines()[0]
-
-
-def copyright_text() -> str:
-    """Ours, and for each package that lies beside it its licence, and where its text lies."""
-    text = COPYRIGHT
-    for key, each in sorted(distributions().items()):
-        if key == "fleetrecover":
-            continue
-        name, tops = each.metadata["Name"], {file.parts[0] for file in each.files or () if ".." not in file.parts}
-        place = next((top for top in tops if top.endswith(".dist-info")), "")
-        beside = " ".join(f"{HOME}/site/{top}" for top in sorted(tops))
-        text += f"\nFiles: {beside}\nCopyright: the authors of {name}\nLicense: {licence(each)}\n"
-        text += f" Its text is in /{HOME}/site/{place}.\n"
-    return text
 
 
 def documents() -> dict[str, bytes]:
@@ -105,56 +73,53 @@ def documents() -> dict[str, bytes]:
         ).encode(),
         f"{papers}/changelog.gz": gzip.compress((ROOT / "CHANGELOG.md").read_bytes(), mtime=0),
         f"{papers}/examples/hosts.toml": (ROOT / "hosts.example.toml").read_bytes(),
-        f"{papers}/copyright": copyright_text().encode(),
+        f"{papers}/copyright": COPYRIGHT.encode(),
     }
 
 
-def write(root: Path, path: str, body: bytes, mode: int = 0o644) -> None:
+def write(root: Path, path: str, body: bytes) -> None:
     """A file of the package, and the directories above it."""
     target = root / path
     target.parent.mkdir(parents=True, exist_ok=True)
     target.write_bytes(body)
-    target.chmod(mode)
 
 
-def lay_out(root: Path) -> None:
+def lay_out(archive: Path, root: Path) -> None:
     """Everything that the package has, below `root`."""
     os.umask(0o022)
-    for path, body in files().items():
-        write(root, f"{HOME}/{path}", body)
-    # compiled now: whoever runs it may not write there, and what root would write there no package would remove
-    site = root / HOME / "site"
-    compileall.compile_dir(
-        site,
-        quiet=2,
-        stripdir=str(root),
-        prependdir="/",
-        invalidation_mode=py_compile.PycInvalidationMode.UNCHECKED_HASH,
-    )
-    write(root, "usr/bin/fleetrecover", LAUNCHER.encode(), 0o755)
+    home = root / HOME[1:]
+    with tarfile.open(archive) as packed:
+        packed.extractall(home.parent)
+    home.with_name(NAME).rename(home)
+    (root / "usr/bin").mkdir()
+    (root / "usr/bin/fleetrecover").symlink_to(os.path.relpath(f"{HOME}/bin/fleetrecover", "/usr/bin"))
     for path, body in documents().items():
         write(root, path, body)
 
 
 def main() -> None:
     """Write the package."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("target", nargs="?", type=Path)
+    parser.add_argument("--archive", type=Path, default=ARCHIVE)
+    parser.add_argument("--level", type=int, default=9, help="gzip's level of compression")
+    options = parser.parse_args()
     if shutil.which("dpkg-deb") is None:
         sys.exit("dpkg-deb is not here: a Debian package is made on Debian or Ubuntu")
-    name = f"fleetrecover_{__version__}_{architecture()}.deb"
-    target = Path(sys.argv[1]) if len(sys.argv) > 1 else ROOT / "dist" / name
+    target = options.target or ROOT / "dist" / f"fleetrecover_{__version__}_{architecture()}.deb"
     target.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as place:
         root = Path(place) / "root"
-        lay_out(root)
+        lay_out(options.archive, root)
         size = sum(path.stat().st_size for path in root.rglob("*") if path.is_file()) // 1024
-        control = CONTROL.format(version=__version__, architecture=architecture(), size=size, python=PYTHON)
+        control = CONTROL.format(version=__version__, architecture=architecture(), size=size, glibc_minor=GLIBC_MINOR)
         write(root, "DEBIAN/control", control.encode())
         subprocess.run(
-            ["dpkg-deb", "--root-owner-group", "-Zgzip", "--build", str(root), str(target)],
+            ["dpkg-deb", "--root-owner-group", "-Zgzip", f"-z{options.level}", "--build", str(root), str(target)],
             check=True,
             stdout=subprocess.DEVNULL,
         )
-    print(f"{target}: {target.stat().st_size / 1e6:.1f} MB, for {PYTHON}")
+    print(f"{target}: {target.stat().st_size / 1e6:.1f} MB")
 
 
 if __name__ == "__main__":

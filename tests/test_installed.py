@@ -1,31 +1,25 @@
-"""Each way to install, in a place that has nothing of ours: the Debian package, and the wheel by pipx and by uv.
+"""Each way to install, in a place that has nothing of ours: `make install`, and the wheel by pip, pipx and uv.
 
-`test_pyz.py` has the one file; the drill's test on the lab runs what uv has installed.
+`e2e/test_archive.py` has the archive and the Debian package; the drill's test on the lab runs what uv has installed.
 """
 
 import os
 import re
 import shutil
-import stat
 import subprocess
 import sys
-import tempfile
 import tomllib
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from fleetrecover import __version__
+from tests.debian import HOME, Debian, install_block
 from tests.wheels import installed_by_uv, pipx, wheelhouse
 
 ROOT = Path(__file__).parents[1]
-PYTHON = f"python3.{sys.version_info[1]}"
-INTERPRETER = Path(sys.executable).resolve()
-IS_PACKAGED = sys.base_prefix == "/usr"
-BARE = ("dpkg", "dash", "libc-bin", "coreutils", "diffutils", *([PYTHON] if IS_PACKAGED else []))
-"""What a Debian with nothing on it has, as far as dpkg and we need it."""
-INVENTORY = 'cluster = "p"\n[[hosts]]\nname = "a"\naddress = "127.0.0.1"\nport = 1\n'
+NETWORK_FILES = ("/etc/apt", "/etc/hosts", "/etc/pip.conf", "/etc/resolv.conf", "/etc/ssl/certs/ca-certificates.crt")
+"""What leads this machine to its package mirrors."""
 SCRIPTS = {each.name for each in ROOT.glob("fleetrecover/shell/scripts/*")}
 
 pytestmark = pytest.mark.slow
@@ -33,83 +27,6 @@ pytestmark = pytest.mark.slow
 
 def said(*argv: str) -> str:
     return subprocess.run(argv, capture_output=True, text=True, check=True).stdout
-
-
-def packages() -> list[str]:
-    """BARE, and all that they depend on, as this machine has them."""
-    without = [f"--no-{word}" for word in ["recommends", "suggests", "conflicts", "breaks", "replaces", "enhances"]]
-    lines = said("apt-cache", "depends", "--recurse", "--installed", *without, *BARE).splitlines()
-    return [line for line in lines if re.match(r"[a-z0-9]", line)]
-
-
-def copied(packages: list[str], root: Path) -> None:
-    """Those packages' files and dpkg's own notes of them, and nothing else of this machine."""
-    for name in ("bin", "sbin", "lib", "lib64"):
-        if Path("/", name).is_symlink():
-            (root / "usr" / name).mkdir(parents=True, exist_ok=True)
-            (root / name).symlink_to(f"usr/{name}")
-    for line in said("dpkg-query", "-L", *packages).splitlines():
-        there, here = Path(line), root / line.lstrip("/")
-        if there.is_dir() and not there.is_symlink():
-            here.mkdir(parents=True, exist_ok=True)
-        elif os.path.lexists(there) and not os.path.lexists(here):
-            here.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy2(there, here, follow_symlinks=False)
-    for name in ("updates", "info", "triggers"):
-        (root / "var/lib/dpkg" / name).mkdir(parents=True, exist_ok=True)
-    (root / "var/lib/dpkg/status").write_text(said("dpkg-query", "-s", *packages).replace("\n---\n", "\n\n"))
-    (root / "bin/sh").unlink(missing_ok=True)
-    (root / "bin/sh").symlink_to("dash")
-    for name in ("dev", "root", "tmp"):
-        (root / name).mkdir(exist_ok=True)
-    (root / "dev/null").touch()
-
-
-@pytest.fixture
-def clean_root(tmp_path: Path) -> Iterator[Path]:
-    """A Debian for `chroot`, which has that Python and little else."""
-    if os.geteuid() != 0 or shutil.which("apt-cache") is None:
-        pytest.skip("needs root on Debian or Ubuntu")
-    root = tmp_path / "root"
-    root.mkdir()
-    copied(packages(), root)
-    if not IS_PACKAGED:
-        shutil.copytree(sys.base_prefix, root / sys.base_prefix.lstrip("/"), symlinks=True, dirs_exist_ok=True)
-        (root / "usr/bin" / PYTHON).symlink_to(INTERPRETER)
-    yield root
-    shutil.rmtree(root)
-
-
-def test_the_debian_package_installs_and_runs_offline_in_a_clean_root(clean_root: Path) -> None:
-    """`dpkg -i` is all; every command starts, one that imports everything too."""
-
-    def inside(*argv: str) -> subprocess.CompletedProcess[str]:
-        clean = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LC_ALL": "C.UTF-8"}
-        words = ["unshare", "--net", "chroot", str(clean_root), *argv]
-        return subprocess.run(words, capture_output=True, text=True, env=clean, check=False)
-
-    subprocess.run([sys.executable, "scripts/deb.py", clean_root / "f.deb"], cwd=ROOT, check=True, capture_output=True)
-    done = inside("dpkg", "--force-unsafe-io", "-i", "/f.deb")
-    assert done.returncode == 0, done.stderr
-    assert inside("fleetrecover", "-V").stdout == f"fleetrecover {__version__}\n"
-    assert inside("fleetrecover", "--help").stdout.startswith("Usage: fleetrecover")
-    (clean_root / "etc/fleetrecover").mkdir(parents=True)
-    (clean_root / "etc/fleetrecover/hosts.toml").write_text(INVENTORY)
-    asked = inside("fleetrecover", "diagnose", "--json")
-    assert asked.returncode == 12, asked.stderr
-    assert '"undetermined"' in asked.stdout, asked.stderr
-    listed = inside("dpkg", "-L", "fleetrecover").stdout
-    for path in (
-        "man1/fleetrecover.1.gz",
-        "completions/fleetrecover",
-        "_fleetrecover",
-        "fleetrecover.fish",
-        "copyright",
-    ):
-        assert f"/{path}\n" in listed
-    assert all(f"/shell/scripts/{name}\n" in listed for name in SCRIPTS)
-    assert inside("dpkg", "-r", "fleetrecover").returncode == 0
-    assert not list(clean_root.glob("usr/**/*fleetrecover*")), "it goes without a trace"
 
 
 def test_the_wheel_installs_with_pipx_and_uv(tmp_path: Path) -> None:
@@ -158,20 +75,40 @@ def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
     assert " passed" in run("python", "-m", "pytest", "-q", "test_retry.py")
 
 
-def test_an_ordinary_account_installs_it_with_the_readmes_line(tmp_path: Path) -> None:
-    if os.geteuid() != 0 or not all(each.stat().st_mode & stat.S_IXOTH for each in INTERPRETER.parents):
-        pytest.skip("needs root, and a Python that other accounts may run")
-    [line] = re.findall(r"(?m)^python3 -m venv [^#]*", (ROOT / "README.md").read_text())
-    with tempfile.TemporaryDirectory() as home:  # pytest's own directories are closed to other accounts
-        house, checkout = shutil.copytree(wheelhouse(tmp_path), f"{home}/wheels"), f"{home}/fleetrecover"
-        said("git", "-C", str(ROOT), "checkout-index", "--all", f"--prefix={checkout}/")
-        said("chown", "-R", "nobody", home)
-        env = {
-            "PATH": f"{INTERPRETER.parent}:/usr/bin:/bin",
-            "HOME": home,
-            "PIP_NO_INDEX": "1",
-            "PIP_FIND_LINKS": house,
-        }
-        argv = ["sh", "-c", f"{line} && fleetrecover --version"]
-        done = subprocess.run(argv, cwd=checkout, env=env, user="nobody", capture_output=True, text=True, check=False)
-    assert __version__ in done.stdout.splitlines()[-1], done.stderr
+def debian_with_a_checkout(root: Path) -> Debian:
+    """A Debian with `python3` and `make`, but without pip and python3-venv."""
+    debian = Debian.make(root, "python3", "make", "apt")
+    for name in filter(os.path.exists, NETWORK_FILES):
+        debian.path(name).parent.mkdir(parents=True, exist_ok=True)
+        said("cp", "-rLT", name, str(debian.path(name)))
+    said("git", "-C", str(ROOT), "checkout-index", "--all", f"--prefix={debian.path(HOME)}/checkout/")
+    debian.hand_over_home()
+    debian.type("! python3 -c 'import ensurepip' && ! python3 -c 'import pip' && ! command -v python3.15")
+    return debian
+
+
+def test_make_install_needs_only_debians_python_and_replaces_no_other_fab(tmp_path: Path) -> None:
+    debian = debian_with_a_checkout(tmp_path / "root")
+    mirrors = {name: value for name, value in os.environ.items() if re.match(r"(?i)pip_|\w+_proxy$", name)}
+    fab = debian.path(f"{HOME}/.local/bin/fab")
+
+    def install(then: str = "") -> str:
+        return debian.type(f"cd checkout\n{install_block('make')}{then}", network=(), env=mirrors)
+
+    assert install("fleetrecover --version").endswith(f"fleetrecover {__version__}\n")
+    assert sorted(path.name for path in fab.parent.iterdir()) == ["fab", "fleetrecover"]
+    assert "keep-data" in debian.type("cd checkout; ~/.local/bin/fab --list")
+    assert "another installation" not in install()
+
+    fab.unlink()
+    fab.write_text("the user's own")
+    assert f"{HOME}/.local/bin/fab belongs to another installation" in install()
+    assert fab.read_text() == "the user's own"
+
+    fab.rename(debian.path("/usr/bin/fab")).chmod(0o755)
+    assert "/usr/bin/fab belongs to another installation" in install()
+    assert not os.path.lexists(fab), "our link would hide it"
+
+    without_network = debian.type("cd checkout; make install 2>&1", env={"PIP_RETRIES": "0"}, code=2)
+    assert "Installed" not in without_network
+    assert debian.type("rm -r checkout .cache; .local/bin/fleetrecover --version") == f"fleetrecover {__version__}\n"

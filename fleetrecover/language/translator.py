@@ -116,5 +116,5 @@ def _join_with_cjk_spacing(parts: Sequence[str]) -> str:
 
 @cache
 def load_chinese_translator() -> Translator:
-    with files(__package__).joinpath("zh.mo").open("rb") as compiled:  # works in a zipapp too
+    with files(__package__).joinpath("zh.mo").open("rb") as compiled:
         return Translator(GNUTranslations(compiled))

@@ -41,7 +41,7 @@ DOCUMENTED = {
     ),
 }
 """The Python names of docs/reference.md, and what they take and return. Its fourth module has the fab tasks."""
-TARGETS = ("drill", "test", "docs", "wheel", "pyz", "deb")
+TARGETS = ("install", "drill", "test", "docs", "wheel", "archive", "deb")
 """The make targets that the user docs name."""
 WORDS = {"ssh.client": ("paramiko", "openssh"), "etcd.runtime": ("docker", "podman", "systemd", "static-pod")}
 """The inventory's keys that take one of a few words."""
