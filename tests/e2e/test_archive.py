@@ -35,7 +35,7 @@ def archive(tmp_path_factory):
 
 @pytest.fixture
 def debian(tmp_path):
-    debian = Debian.make(tmp_path / "root")
+    debian = Debian.make(tmp_path / "root", "openssh-client")
     assert not list(debian.root.glob("**/bin/python*")) + list(debian.root.glob("**/libpython*"))
     return debian
 
