@@ -631,6 +631,19 @@ class LastWrite:
 
 
 @dataclass(frozen=True)
+class MovedControlPlane:
+    """A control plane of kubeadm whose host has lost `address`, the API server's --advertise-address."""
+
+    address: str
+    port: int
+    _: KW_ONLY
+    endpoint: str = ""  # the name or address that admin.conf calls
+    files: tuple[tuple[str, str], ...] = ()  # (path, address), for each IPv4 address in its settings
+    missing_keys: tuple[str, ...] = ()  # those of its CAs that the host lacks
+    names: tuple[str, ...] = ()  # in the API server's certificate
+
+
+@dataclass(frozen=True)
 class PeerPort:
     """A connection attempt to another node's peer port. `answer` is "open", "refused", "silent" or "unknown"."""
 
@@ -819,6 +832,7 @@ class NodeFacts:
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
     has_plain_api_server: bool = False  # no component is a static pod or RKE's container
     is_control_plane: bool = False  # of kubeadm; read only where etcd is a static pod
+    moved_control_plane: MovedControlPlane | None = None  # read only where etcd is a static pod
     kubelet_change: str = ""  # how the kubelet has changed since its start; read only on Docker, if the member serves
     outdated_dependents: tuple[str, ...] = ()  # started before a certificate's renewal
 

@@ -4,7 +4,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 
 from fleetrecover.cluster.members import LOOPBACK, addresses_of, host_of_url, port_of_url
+from fleetrecover.cluster.symptoms import has_lost_address
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.moved_control_plane import files_with_lost_address, moved_control_planes
+from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
@@ -29,6 +32,11 @@ NOT_READY = FindingType(
 _DELAYED = NOT_READY.with_wording(
     N_("the API server on {node} has exited, and waits for its next start"),
     N_("start it now with `{start}`. If it exits again, read its log"),
+)
+_MOVED = NOT_READY.with_wording(
+    N_("the API server on {node} advertises {address}, which the host no longer has. It is still in {files}"),
+    N_("give the host its old address back, or put the new one in those files"),
+    severity=Severity.ERROR,
 )
 AHEAD = FindingType(
     "api-server-ahead",
@@ -135,6 +143,9 @@ def _check_servers(survey: Survey, plane: ControlPlane, pending: Collection[str]
     servers = {name: each for name, each in plane.servers.items() if _may_use_this_cluster(survey, name, each, members)}
     if not servers or not members:
         return KubernetesHealth()
+    # Whatever keeps us from querying such an API server, its clients cannot reach it.
+    moved = [name for name in moved_control_planes(survey) if name in servers and not servers[name].ready]
+    servers |= {name: replace(servers[name], ready=False) for name in moved}
     down = [_not_ready_finding(survey, name, each) for name, each in servers.items() if each.ready is False]
     unknown = [
         (_STARTING if each.starting else NOT_QUERIED).build_finding(name, reason=each.reason)
@@ -188,6 +199,11 @@ def _check_servers(survey: Survey, plane: ControlPlane, pending: Collection[str]
 
 
 def _not_ready_finding(survey: Survey, host: str, server: ApiServer) -> Finding:
+    if (plane := moved_control_planes(survey).get(host)) is not None:
+        # The finding about etcd's own address has the same lines.
+        advice = "" if any(map(has_lost_address, survey.nodes)) else new_address_advice(survey)
+        files = ", ".join(files_with_lost_address(plane))
+        return _MOVED.build_finding(host, address=plane.address, files=files, advice=advice)
     # A kubelet whose certificate has expired would not come back from its restart.
     if "kube-apiserver" in server.delayed.names and not survey.node(host).kubeadm_certificates:
         return _DELAYED.build_finding(host, start=_start_command(survey, host, server.delayed))

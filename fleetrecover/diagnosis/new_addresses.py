@@ -1,21 +1,24 @@
-"""The lines that move etcd to the new addresses of its hosts. fleetrecover edits no definition and issues no certificate."""
+"""The lines that move etcd and Kubernetes to new addresses. fleetrecover edits no definition and issues no certificate."""
 
 import posixpath
 import re
+from collections.abc import Mapping
 
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import quorum
+from fleetrecover.cluster.members import host_of_url, quorum
 from fleetrecover.cluster.obstacles import peer_certificate
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.placement import advertised_peer_urls
 from fleetrecover.cluster.replica import find_rebootstrapped_hosts
 from fleetrecover.cluster.symptoms import has_lost_address
+from fleetrecover.diagnosis import moved_control_plane as control_plane
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.data_advice import suggest_snapshot_name
 from fleetrecover.diagnosis.installers import rke_restore_advice
 from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import MovedControlPlane, NodeFacts, Survey
 from fleetrecover.language import Ours, _, join_text
-from fleetrecover.language.message import format_numbered_steps
+from fleetrecover.language.message import format_numbered_steps, join_paragraphs
 from fleetrecover.runtime import manual, runtime_name_of
 from fleetrecover.shell.causes import KUBEADM_FILES
 from fleetrecover.survivor.choice import NoChoice, choose_survivor
@@ -23,29 +26,79 @@ from fleetrecover.survivor.evidence import build_survivor_candidates
 
 
 def new_address_advice(survey: Survey) -> str | None:
-    """Return the advice for all hosts that have lost etcd's address; None if a line for one would be a guess."""
+    """Return the advice for all hosts that have lost their address; None if a line for one would be a guess."""
     if is_rke(survey):
         return _rke_advice(survey)
-    certificates, edits = [], []
+    planes = control_plane.moved_control_planes(survey)
+    moves = {}
     for node in survey.nodes:
         lost = {*node.lost_addresses, *node.lost_peer_addresses}
+        if node.name in planes:
+            lost.add(planes[node.name].address)
         if not lost:
             continue
-        new = node.host.etcd_address or node.host.address
-        if len(lost) > 1 or new not in node.addresses:
+        new = _new_address(survey, node)
+        if len(lost) > 1 or new is None:
             return None
-        edit = _edit_command(survey, node, lost.pop(), new)
-        if not edit:
-            return None
-        certificates += _certificate_steps(survey, node, new)
-        edits.append(
-            _("put {address} in etcd's URLs: `{edit}`", address=new, edit=OnHost(survey.fleet, node.host, edit))
-        )
-    if not edits:  # the last survey of a run may not have read the hosts' addresses
+        moves[node.name] = (lost.pop(), new)
+    if not moves:  # the last survey of a run may not have read the hosts' addresses
         return None
+    obstacle = control_plane.explain_why_unmovable(planes, dict(moves.values())) if planes else ""
+    steps = _list_steps(survey, moves, {} if obstacle else planes)
+    if steps is None:
+        return None
+    if not obstacle:
+        return format_numbered_steps(join_text(" ", (_OLD_ADDRESS, _("If that is impossible:"))), steps)
+    files = dict.fromkeys(file for plane in planes.values() for file in control_plane.files_with_lost_address(plane))
+    by_hand = _(
+        "Otherwise Kubernetes stays down until you change the address in {files}. There are no lines for that, because "
+        "{reason}.",
+        files=", ".join(files),
+        reason=obstacle,
+    )
+    only_etcd = format_numbered_steps(_("These steps move only etcd:"), steps) if steps else ""
+    return join_paragraphs([_OLD_ADDRESS, by_hand, only_etcd])
+
+
+def _new_address(survey: Survey, node: NodeFacts) -> str | None:
+    """Return the address to which etcd has already moved, or else the inventory's; None if the host lacks it."""
+    moved_to = () if has_lost_address(node) else map(host_of_url, advertised_peer_urls(survey, node))
+    candidates = (*moved_to, node.host.etcd_address or node.host.address)
+    return next((each for each in candidates if each in node.addresses and not each.startswith("127.")), None)
+
+
+def _list_steps(
+    survey: Survey, moves: Mapping[str, tuple[str, str]], planes: Mapping[str, MovedControlPlane]
+) -> list[str] | None:
+    """Return the steps that move etcd and these control planes. `moves` has each host's old and new address."""
+    addresses = dict(moves.values())
+    endpoints = {plane.endpoint for plane in planes.values()}
+    certificates, edits = [], []
+    # An edited host no longer shows its old address. The endpoint's comes last, so that a later survey still knows it.
+    for name in sorted(moves, key=lambda name: moves[name][0] in endpoints):
+        node, (old, new), plane = survey.node(name), moves[name], planes.get(name)
+        if has_lost_address(node):
+            edit = _edit_command(survey, node, old, new)
+            if not edit:
+                return None
+            certificates += _certificate_steps(survey, node, new)
+            if plane is None:  # otherwise etcd's manifest is one of the control plane's files
+                line = OnHost(survey.fleet, node.host, edit)
+                edits.append(_("put {address} in etcd's URLs: `{edit}`", address=new, edit=line))
+        if plane is not None:
+            certificates += control_plane.api_server_certificate_steps(survey, node, plane, addresses)
+            edits.append(control_plane.edit_step(survey, node, plane, addresses))
     # The kubelet starts etcd as soon as its manifest changes, so the certificates come first.
-    steps = [*certificates, *edits, _("run `{recover}`")]
-    return format_numbered_steps(join_text(" ", (_OLD_ADDRESS, _("If that is impossible:"))), steps)
+    if not planes:
+        return [*certificates, *edits, _("run `{recover}`")] if edits else []
+    first = next(iter(planes))
+    return [
+        *control_plane.endpoint_steps(planes, addresses),
+        *certificates,
+        *edits,
+        _("run `{recover}`, which restarts the controller manager and the scheduler. Then go on with this list"),
+        *control_plane.steps_after_recover(survey, survey.node(first), planes[first], addresses),
+    ]
 
 
 _OLD_ADDRESS = _("give each host its old address back, as a second one if need be.")
@@ -111,7 +164,11 @@ def _certificate_steps(survey: Survey, node: NodeFacts, address: str) -> list[st
     certificate = peer_certificate(node) or node.certificates[-1]
     if address in certificate.names:
         return []
-    if certificate.problem or certificate.path not in KUBEADM_FILES or not (issue := _reissue_command(node, address)):
+    missing_keys = node.moved_control_plane.missing_keys if node.moved_control_plane else ()
+    is_kubeadms = (
+        certificate.path in KUBEADM_FILES and f"{posixpath.dirname(certificate.path)}/ca.key" not in missing_keys
+    )
+    if certificate.problem or not is_kubeadms or not (issue := _reissue_command(node, address)):
         return [_("have your CA issue etcd's certificates on {node} for {address}", node=node.name, address=address)]
     line = OnHost(survey.fleet, node.host, issue)
     return [_("have kubeadm issue the certificates for {address}: `{issue}`", address=address, issue=line)]

@@ -9,6 +9,7 @@ from fleetrecover import limits
 from fleetrecover.apply.kubelet_restarts import KubeletRestarts
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth, check_api_servers
+from fleetrecover.diagnosis.moved_control_plane import moved_control_planes
 from fleetrecover.facts import Survey
 from fleetrecover.flows.session import Environment
 from fleetrecover.language import _, format_text
@@ -106,6 +107,7 @@ def _await_api_servers(env: Environment, survey: Survey, starter: Starter | None
     limit = limits.API_SERVER * survey.fleet.ssh.timeout_factor
     deadline = env.clock() + limit
     sightings: Counter[str] = Counter()
+    moved = moved_control_planes(survey)  # no wait brings back their addresses
 
     def poll_pending_hosts() -> list[str]:
         servers = poll_api_servers(hosts, env.transport)
@@ -118,6 +120,7 @@ def _await_api_servers(env: Environment, survey: Survey, starter: Starter | None
         return [
             name
             for name, each in servers.items()
+            if name not in moved
             if each.starting or (name in delayed and sightings[name] <= _SIGHTINGS)
         ]
 

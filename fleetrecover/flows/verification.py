@@ -45,7 +45,7 @@ def needs_full_final_survey(before: Survey, plan: Plan) -> bool:
     only if `diagnose` could find something in them, so that both commands agree. A long log takes as long to read as it
     took to send.
     """
-    if any(map(_has_cert_issue_or_supervisor, before.nodes)):
+    if any(_has_cert_issue_or_supervisor(node) or node.moved_control_plane for node in before.nodes):
         return True
     callers = [address for node in before.nodes for address in node.peer_callers or ()]
     # The callers of a sole member show only once it runs.

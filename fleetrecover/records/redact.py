@@ -215,6 +215,8 @@ def _host_and_member_names(survey: Survey) -> Iterator[str]:
             yield from (member.name, *_hostnames_of_urls((*member.peer_urls, *member.client_urls)))
         for found in node.certificates:
             yield from (name.removeprefix("*.") for name in found.names)
+        if (plane := node.moved_control_plane) is not None:
+            yield from (plane.endpoint, *(name.removeprefix("*.") for name in plane.names))
         yield from (
             word
             for run_dir in node.run_dirs

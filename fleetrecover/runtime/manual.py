@@ -15,6 +15,7 @@ from fleetrecover.facts import Container, DataDir
 from fleetrecover.language import Local
 from fleetrecover.runtime.base import ManualCommands
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR
+from fleetrecover.shell.causes import KUBEADM_DIRECTORY, TOKEN_SETTINGS
 from fleetrecover.shell.paths import DEFAULT_DATA
 from fleetrecover.shell.pod_scripts import MANIFESTS
 from fleetrecover.shell.pods import manifest_file_name
@@ -23,6 +24,7 @@ from fleetrecover.shell.syntax import join, quote
 from fleetrecover.shell.units import blocking_drop_in_path
 
 _NEW_PKI = "/run/new-pki"
+_OFFLINE = "--kubernetes-version $(kubeadm version -o short)"  # otherwise kubeadm looks up the latest release
 RKE_SNAPSHOTS = "/opt/rke/etcd-snapshots"
 
 
@@ -222,8 +224,7 @@ def kubeadm_renew_kubelet(config: str, node: str, address: str) -> str:
     write = (
         f"kubeadm init phase kubeconfig kubelet {join(('--node-name', node, '--apiserver-advertise-address', address))}"
     )
-    offline = "--kubernetes-version $(kubeadm version -o short)"  # otherwise kubeadm looks up the latest release
-    return _chain_commands(move_file(config, f"{config}.expired"), f"{write} {offline}", "systemctl restart kubelet")
+    return _chain_commands(move_file(config, f"{config}.expired"), f"{write} {_OFFLINE}", "systemctl restart kubelet")
 
 
 def kubeadm_reissue_peer_cert(certificate: str, key: str, node: str, address: str) -> str:
@@ -259,6 +260,65 @@ def _kubeadm_reissue(directory: str, node: str, address: str, names: Mapping[str
         f"cp --backup=numbered {' '.join(f'{new}/{kind}.*' for kind in names)} {quote(directory)}",
         f"rm -r {_NEW_PKI}",
     )
+
+
+def kubeadm_reissue_api_server_cert(address: str, names: Sequence[str]) -> str:
+    """Have kubeadm issue the API server's certificate for an address and these names, which need no escape in double quotes.
+
+    In its own directory kubeadm would keep the old certificate, and exit with 0.
+    """
+    pki = f"{KUBEADM_DIRECTORY}pki"
+    return _chain_commands(
+        make_directory(_NEW_PKI),
+        f"ln -sf {pki}/ca.crt {pki}/ca.key {_NEW_PKI}",
+        f"kubeadm init phase certs apiserver --cert-dir {_NEW_PKI} {_OFFLINE} "
+        f'--apiserver-advertise-address {quote(address)} --apiserver-cert-extra-sans "{",".join(names)}"',
+        f"cp --backup=numbered {_NEW_PKI}/apiserver.crt {_NEW_PKI}/apiserver.key {pki}",
+        f"rm -r {_NEW_PKI}",
+    )
+
+
+def change_addresses_of_control_plane(files: Sequence[str], addresses: Mapping[str, str], lost: str) -> str:
+    """Replace addresses in a control plane's files. The copies go outside the kubelet's directory, or they would run too."""
+    return _chain_commands(*_back_up_and_replace(join(files), addresses, lost), "systemctl restart kubelet")
+
+
+def change_addresses_of_worker(addresses: Mapping[str, str], lost: str) -> str:
+    """Replace addresses in the kubeconfigs of a node that has not moved. It needs a root shell, which expands the pattern."""
+    return _chain_commands(
+        *_back_up_and_replace(f"{KUBEADM_DIRECTORY}*.conf", addresses, lost), "systemctl restart kubelet"
+    )
+
+
+def change_addresses_in_config_maps(addresses: Mapping[str, str], lost: str) -> str:
+    """Replace addresses in the ConfigMaps that kube-proxy, joins and upgrades read, and have kube-proxy read its own."""
+    kubectl, file = f"kubectl --kubeconfig {KUBEADM_DIRECTORY}admin.conf", "/root/config-maps.yaml"
+    get = f"{kubectl} get configmap --ignore-not-found -o yaml"
+    read = f"{get} -n kube-system kube-proxy kubeadm-config && echo --- && {get} -n kube-public cluster-info"
+    return _chain_commands(
+        f'sh -c "({read}) >{file}"',
+        *_back_up_and_replace(file, addresses, lost),
+        f"{kubectl} replace --validate=false -f {file}",
+        f"rm {file}",
+        # Unlike a restart of the DaemonSet, this also succeeds in a cluster without kube-proxy.
+        f"{kubectl} delete pod -n kube-system -l k8s-app=kube-proxy --wait=false",
+    )
+
+
+def _back_up_and_replace(files: str, addresses: Mapping[str, str], lost: str) -> list[str]:
+    """Return the commands that copy files to a directory named after the `lost` address, and then replace whole addresses.
+
+    A repetition numbers the earlier copies. A setting for tokens keeps its address, which kubeadm's configuration has
+    on the line after its name. The script is in double quotes, so that the whole line can be printed in single ones.
+    """
+    backup = quote(f"/root/before-{lost}")
+    edits = [f"/name:.*({TOKEN_SETTINGS})/N", f"/{TOKEN_SETTINGS}/b"]
+    edits += [rf"s/\b{old.replace('.', '[.]')}\b/{new}/g" for old, new in addresses.items()]
+    return [
+        f"mkdir -p -m 700 {backup}",
+        f"cp -p --backup=numbered {files} {backup}",
+        f'sed -Ei "{"; ".join(edits)}" {files}',
+    ]
 
 
 def change_address_in_manifest(name: str, old: str, new: str) -> str:

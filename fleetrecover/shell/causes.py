@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fleetrecover import limits
-from fleetrecover.facts import Container, Launcher, PodSetup
+from fleetrecover.facts import Container, Launcher, MovedControlPlane, PodSetup
 from fleetrecover.model import Command, Result
 from fleetrecover.shell import pods
 from fleetrecover.shell.base import Probe
@@ -18,6 +18,10 @@ from fleetrecover.systemd.unit import UnitSpec
 
 KUBEADM_DIRECTORY = "/etc/kubernetes/"
 KUBELET_CONFIG = f"{KUBEADM_DIRECTORY}kubelet.conf"
+API_SERVER_CERTIFICATE = f"{KUBEADM_DIRECTORY}pki/apiserver.crt"
+_KUBELET_FLAGS = ("/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet")
+TOKEN_SETTINGS = "issuer|audiences"
+"""Matches the settings in which an address only names tokens. With another one, the existing tokens would be rejected."""
 _USERS = {
     "pki/etcd/server.crt": "",
     "pki/etcd/peer.crt": "",
@@ -40,6 +44,7 @@ _LOG_LINES = 300
 _ERROR = re.compile(r"^[EF]\d{4} |^Error: |^panic: |^containerd: |^failed to |^unable to |level=(?:error|fatal)")
 _ETCD_POD = re.compile(r'kube-system/etcd-|"etcd-[^"_ ]*_kube-system')
 """The pod's name as the kubelet logs it, from 1.21 on and before."""
+_PLAIN_PATH = re.compile(r"/[\w./-]+", re.ASCII)
 _LOG_HEADER = re.compile(r'^[EF]\d{4} [^\]]*\] |^time="[^"]*" level=\w+ msg=')
 
 # Field 22 of /proc/PID/stat is the start, in hundredths of a second since the boot (proc(5)).
@@ -164,6 +169,36 @@ def _parse_certificates(result: Result) -> KubeadmCertificates:
         if name in started and started[name] < modified <= now and name not in outdated:
             outdated.append(name)
     return KubeadmCertificates(tuple(files), tuple(outdated))
+
+
+def read_moved_control_plane() -> Probe[MovedControlPlane | None]:
+    """Read where kubeadm's files have addresses, if the host lacks the API server's own. That may still be a NAT's."""
+    script = load_node_script(
+        "control-plane-address.sh",
+        FR_HOME=KUBEADM_DIRECTORY.rstrip("/"),
+        FR_KUBELET_FLAGS=" ".join(_KUBELET_FLAGS),
+        FR_KEPT=TOKEN_SETTINGS,
+    )
+    return Probe(Command("control-plane-address", script, timeout=limits.PEEK), _parse_moved_control_plane)
+
+
+def _parse_moved_control_plane(result: Result) -> MovedControlPlane | None:
+    address, port, endpoint, files, missing = "", 6443, "", [], []
+    for line in result.text.splitlines():
+        match line.split():
+            case ["address", value]:
+                address = value
+            case ["port", value]:
+                port = int(value)
+            case ["endpoint", value]:
+                endpoint = value
+            case ["missing", path]:
+                missing.append(path)
+            case ["file", path, value] if _PLAIN_PATH.fullmatch(path):
+                files.append((path, value))
+    if not address:
+        return None
+    return MovedControlPlane(address, port, endpoint=endpoint, files=tuple(files), missing_keys=tuple(missing))
 
 
 def find_missing_user(instance: Container) -> Probe[str] | None:

@@ -29,7 +29,11 @@ from fleetrecover.shell.base import Probe
 from fleetrecover.shell.kubelet import read_kubelet_change
 from fleetrecover.shell.paths import DEFAULT_DATA
 from fleetrecover.shell.pod_scripts import DOCKER
-from fleetrecover.survey.lost_addresses import collect_lost_addresses, may_need_local_addresses
+from fleetrecover.survey.lost_addresses import (
+    collect_lost_addresses,
+    confirm_moved_control_plane,
+    may_need_local_addresses,
+)
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.util.timestamps import parse_iso_timestamp
@@ -64,12 +68,12 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
     """Add why the node's etcd is not healthy; or, if it responds and may have been wiped, the fuller data beside it."""
     node = _collect_platform_state(fleet, reader, node)
     own = own_container_in_fleet(fleet, node)
+    local = cache(lambda: reader.read_or_none(evidence.read_local_addresses()) or frozenset())
     if own is None:
-        return node
+        return confirm_moved_control_plane(reader, node, local)
     if own.state == "running" and not node.is_healthy:
         node = replace(node, runs_with_old_ca=_runs_with_old_ca(fleet, reader, node, own))
-    local = cache(lambda: reader.read_or_none(evidence.read_local_addresses()) or frozenset())
-    node = collect_lost_addresses(reader, node, own, local)
+    node = confirm_moved_control_plane(reader, collect_lost_addresses(reader, node, own, local), local)
     if node.status is not None:
         return _collect_fuller_databases(fleet, reader, node) if may_have_started_empty(node) else node
     if own.server is not None and own.state == "starting":
@@ -148,6 +152,8 @@ def _platform_probes(fleet: Fleet, node: NodeFacts) -> dict[str, Probe[Any]]:
         wanted["setup"] = causes.read_pod_setup()
     if is_pod or node.api_server:
         wanted["kubeadm"] = causes.read_kubeadm_certificates()
+    if is_pod and node.api_server:
+        wanted["moved"] = causes.read_moved_control_plane()
     # On Docker the fence always stops the kubelet. Only a member that serves has something to lose by that.
     if is_pod and node.is_healthy and (node.cli_version or "").startswith(DOCKER):
         wanted["change"] = read_kubelet_change()
@@ -173,6 +179,9 @@ def _collect_platform_state(fleet: Fleet, reader: NodeReader, node: NodeFacts) -
         )[0]
         or []
     )
+    if moved := found.get("moved"):
+        names = next((each.names for each in read if each.path == causes.API_SERVER_CERTIFICATE), ())
+        node = replace(node, moved_control_plane=replace(moved, names=names))
     expired = tuple(each for each in read if each.expired and (parse_iso_timestamp(each.not_after) or 0.0) < now)
     # The restart includes the kubelet, which would not come back with an expired certificate.
     if expired or not is_pod:

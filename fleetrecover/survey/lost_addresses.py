@@ -1,4 +1,4 @@
-"""Find the addresses that etcd advertises and its host has lost. One that the host only lacks may be a NAT's."""
+"""Find the addresses that etcd or an API server advertises and its host has lost. One that the host only lacks may be a NAT's."""
 
 import errno
 import re
@@ -42,6 +42,17 @@ def collect_lost_addresses(reader: NodeReader, node: NodeFacts, own: Container, 
         lost, held = sorted(wanted - local()), sorted(wanted & local())
         node = replace(node, lost_addresses=tuple(lost), listen_addresses=tuple(held))
     return node
+
+
+def confirm_moved_control_plane(reader: NodeReader, node: NodeFacts, local: LocalAddresses) -> NodeFacts:
+    """Keep `moved_control_plane` only if etcd has lost the same address, or nothing answers there."""
+    plane = node.moved_control_plane
+    if plane is None:
+        return node
+    is_lost = plane.address in (*node.lost_addresses, *node.lost_peer_addresses)
+    if not is_lost and _FIXED_ADDRESS.fullmatch(plane.address) and plane.address != node.host.address:
+        is_lost = bool(_find_unreachable(reader, {plane.address: plane.port}, local))
+    return replace(node, addresses=tuple(sorted(local()))) if is_lost else replace(node, moved_control_plane=None)
 
 
 def _collect_for_sole_member(reader: NodeReader, node: NodeFacts, own: Container, local: LocalAddresses) -> NodeFacts:

@@ -8,11 +8,12 @@ import json
 import re
 import shutil
 import time
+from contextlib import suppress
 
 import yaml
 
 from fleetrecover.lab import conda, image, kubelets, pods
-from fleetrecover.lab.api_client import ApiClient
+from fleetrecover.lab.api_client import ApiClient, ApiFailed
 from fleetrecover.lab.client import Client, Tls
 from fleetrecover.lab.packages import cache_directory, create_directory_atomically, fetch_kubernetes_programs
 from fleetrecover.lab.system import wait_until
@@ -23,12 +24,16 @@ API = "kubeadm.k8s.io/v1beta4"
 REPOSITORY = "localhost/lab"
 PKI = "/etc/kubernetes/pki"
 MEMBERS = 3
-"""The first hosts form the control plane."""
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 ON_THE_LAB = "--ignore-preflight-errors SystemVerification,Swap,NumCPU,Mem,FileContent--proc-sys-net-ipv4-ip_forward"
 """The checks of the machine, which a lab host does not pass."""
 WITHOUT_API_SERVER = "--skip-phases control-plane-prepare/control-plane,wait-control-plane"
 """Three API servers are too many for two cores."""
+
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+TIMEOUT = 600
+LEASES = {"leader-elect-lease-duration": "60s", "leader-elect-renew-deadline": "45s", "leader-elect-retry-period": "5s"}
+"""A busy machine would make the leaders lose the usual lease of 15 s."""
 
 KUBELET = """#!/bin/sh
 {isolation}
@@ -62,6 +67,9 @@ class Stacked:
 
     join_options = WITHOUT_API_SERVER
 
+    members = MEMBERS
+    """The first hosts form the control plane."""
+
     def __init__(self, lab, desk):
         self.lab, self.desk, self.first = lab, desk, lab.hosts[0]
 
@@ -73,7 +81,7 @@ class Stacked:
             self.erase(spec.name)
         lab.write(first, "/root/init.yaml", yaml.safe_dump_all(config).encode())
         self.run(first, f"kubeadm init --config /root/init.yaml {ON_THE_LAB}")
-        for host in lab.hosts[1:MEMBERS]:
+        for host in lab.hosts[1 : self.members]:
             printed = self.run(first, manual.kubeadm_prepare_join())
             self.run(host.name, f"{join_line(printed, manual.kubeadm_join_options(host.address))} {self.join_options}")
         lab.flush()
@@ -170,7 +178,7 @@ class Stacked:
         return Tls(*copies)
 
     def etcd(self):
-        members = {host.name: host.address for host in self.lab.hosts[:MEMBERS]}
+        members = {host.name: host.address for host in self.lab.hosts[: self.members]}
         return Client(members, self.etcd_tls())
 
     def etcd_tls(self):
@@ -179,6 +187,82 @@ class Stacked:
     def api(self, name, timeout=20):
         """Return an administrator's client of the API server on that host."""
         return ApiClient(self.lab.host(name).address, self._tls("ca.crt", "apiserver-kubelet-client"), timeout)
+
+
+class Cluster(Stacked):
+    """All controllers run, with leader election. The last host is a worker, which the inventory does not list."""
+
+    def _cluster(self):
+        elected = {"extraArgs": arguments(LEASES)}
+        return super()._cluster() | {"controllerManager": elected, "scheduler": elected}
+
+    def build(self):
+        super().build()
+        join = self.run(self.first.name, "kubeadm token create --print-join-command").strip()
+        self.run(self.lab.hosts[self.members].name, f"{join} {ON_THE_LAB}")
+
+    def write_inventory(self):
+        path = self.desk / "hosts.toml"
+        path.write_text(self.lab.inventory.read_text().rpartition("[[hosts]]")[0])
+        return path
+
+    def change(self, method, path, body, done_before):
+        """Repeat a request until it is accepted. An attempt that has timed out makes the next one get `done_before`."""
+
+        def is_accepted():
+            try:
+                self.api(self.first.name).request(method, path, body)
+            except ApiFailed as error:
+                return error.status == done_before
+            return True
+
+        wait_until(is_accepted, f"{method} {path}", TIMEOUT, 1)
+
+    def containers(self, app):
+        """Return the ids of an application's running containers on each node, from containerd and not from Kubernetes."""
+        ctr, found = "ctr --namespace k8s.io", []
+        for host in self.lab.hosts:
+            own = self.lab.shell(
+                host.name, f"""{ctr} containers ls -q 'labels."io.kubernetes.container.name"=={app}'"""
+            )
+            tasks = [line.split() for line in self.lab.shell(host.name, f"{ctr} tasks ls").splitlines()]
+            found.append([task[0] for task in tasks if task[0] in own.split() and task[-1] == "RUNNING"])
+        return found
+
+    def await_containers(self, app, count):
+        def is_so():
+            return all(len(ids) == count for ids in self.containers(app))
+
+        wait_until(is_so, f"{count} containers of {app} on every node", TIMEOUT, 2)
+
+    def deploy(self, app):
+        """Create a Deployment, and wait until it runs on every node."""
+        selector = {"matchLabels": {"app": app}}
+        apart = [{"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}]
+        pod = {
+            "containers": [{"name": app, "image": kubelets.PAUSE, "imagePullPolicy": "Never"}],
+            "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": apart}},
+            "tolerations": [{"key": "node-role.kubernetes.io/control-plane", "operator": "Exists"}],
+            "hostNetwork": True,
+            "automountServiceAccountToken": False,
+            "terminationGracePeriodSeconds": 1,
+        }
+        template = {"metadata": {"labels": {"app": app}}, "spec": pod}
+        spec = {"replicas": len(self.lab.hosts), "selector": selector, "template": template}
+        self.change("POST", DEPLOYMENTS, {"metadata": {"name": app}, "spec": spec}, 409)
+        self.await_containers(app, 1)
+
+    def delete(self, app):
+        """Delete a Deployment, and wait until it runs nowhere and its pods are gone."""
+
+        def has_no_pods():
+            with suppress(ApiFailed):
+                return not self.api(self.first.name).request("GET", f"/api/v1/pods?labelSelector=app%3D{app}")["items"]
+            return False
+
+        self.change("DELETE", f"{DEPLOYMENTS}/{app}", None, 404)
+        self.await_containers(app, 0)
+        wait_until(has_no_pods, f"the pods of {app} to be deleted", TIMEOUT, 1)
 
 
 def join_line(printed, options):

@@ -1,102 +1,19 @@
 """The job ends when a new pod runs: a kubeadm cluster with real kubelets, a scheduler, pods and a worker."""
 
 import os
-from contextlib import suppress
 
 import pytest
 
-from fleetrecover.lab import Lab, kubelets
-from fleetrecover.lab.api_client import ApiFailed
+from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import OWNER, process
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import saved
-from tests.e2e.stacked import MEMBERS, ON_THE_LAB, Stacked, arguments, programs
+from tests.e2e.stacked import MEMBERS, TIMEOUT, Cluster, Stacked, programs
 from tests.e2e.tool import Tool
 from tests.harness.faulty import Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-
-DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
-TIMEOUT = 600
-LEASES = {"leader-elect-lease-duration": "60s", "leader-elect-renew-deadline": "45s", "leader-elect-retry-period": "5s"}
-"""A busy machine would make the leaders lose the usual lease of 15 s."""
-
-
-class Cluster(Stacked):
-    """All controllers run, with leader election. The last host is a worker, which the inventory does not list."""
-
-    def _cluster(self):
-        elected = {"extraArgs": arguments(LEASES)}
-        return super()._cluster() | {"controllerManager": elected, "scheduler": elected}
-
-    def build(self):
-        super().build()
-        join = self.run(self.first.name, "kubeadm token create --print-join-command").strip()
-        self.run(self.lab.hosts[MEMBERS].name, f"{join} {ON_THE_LAB}")
-
-    def write_inventory(self):
-        path = self.desk / "hosts.toml"
-        path.write_text(self.lab.inventory.read_text().rpartition("[[hosts]]")[0])
-        return path
-
-    def change(self, method, path, body, done_before):
-        """Repeat a request until it is accepted. An attempt that has timed out makes the next one get `done_before`."""
-
-        def is_accepted():
-            try:
-                self.api(self.first.name).request(method, path, body)
-            except ApiFailed as error:
-                return error.status == done_before
-            return True
-
-        wait_until(is_accepted, f"{method} {path}", TIMEOUT, 1)
-
-    def containers(self, app):
-        """Return the ids of an application's running containers on each node, from containerd and not from Kubernetes."""
-        ctr, found = "ctr --namespace k8s.io", []
-        for host in self.lab.hosts:
-            own = self.lab.shell(
-                host.name, f"""{ctr} containers ls -q 'labels."io.kubernetes.container.name"=={app}'"""
-            )
-            tasks = [line.split() for line in self.lab.shell(host.name, f"{ctr} tasks ls").splitlines()]
-            found.append([task[0] for task in tasks if task[0] in own.split() and task[-1] == "RUNNING"])
-        return found
-
-    def await_containers(self, app, count):
-        def is_so():
-            return all(len(ids) == count for ids in self.containers(app))
-
-        wait_until(is_so, f"{count} containers of {app} on every node", TIMEOUT, 2)
-
-    def deploy(self, app):
-        """Create a Deployment, and wait until it runs on every node."""
-        selector = {"matchLabels": {"app": app}}
-        apart = [{"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}]
-        pod = {
-            "containers": [{"name": app, "image": kubelets.PAUSE, "imagePullPolicy": "Never"}],
-            "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": apart}},
-            "tolerations": [{"key": "node-role.kubernetes.io/control-plane", "operator": "Exists"}],
-            "hostNetwork": True,
-            "automountServiceAccountToken": False,
-            "terminationGracePeriodSeconds": 1,
-        }
-        template = {"metadata": {"labels": {"app": app}}, "spec": pod}
-        spec = {"replicas": len(self.lab.hosts), "selector": selector, "template": template}
-        self.change("POST", DEPLOYMENTS, {"metadata": {"name": app}, "spec": spec}, 409)
-        self.await_containers(app, 1)
-
-    def delete(self, app):
-        """Delete a Deployment, and wait until it runs nowhere and its pods are gone."""
-
-        def has_no_pods():
-            with suppress(ApiFailed):
-                return not self.api(self.first.name).request("GET", f"/api/v1/pods?labelSelector=app%3D{app}")["items"]
-            return False
-
-        self.change("DELETE", f"{DEPLOYMENTS}/{app}", None, 404)
-        self.await_containers(app, 0)
-        wait_until(has_no_pods, f"the pods of {app} to be deleted", TIMEOUT, 1)
 
 
 class ThreeApiServers(Stacked):

@@ -253,6 +253,7 @@ def _evidence() -> Iterator[Made]:
     yield "rancher has_member_data", rancher.probe_default_member_data()
     yield "changed_since_start", causes.probe_changed_since_start(["/ca.pem", SHELL_ODD], None)
     yield "kubeadm_certificates", causes.read_kubeadm_certificates()
+    yield "moved_control_plane", causes.read_moved_control_plane()
     yield "local_addresses", evidence.read_local_addresses()
     yield "host_addresses", evidence.read_host_addresses()
     yield "other_databases", evidence.find_other_databases("/d", ["/m", SHELL_ODD])

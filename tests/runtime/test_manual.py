@@ -109,6 +109,7 @@ SAMPLES = {
     "str": "/a/word",
     "bool": True,
     "Sequence[str]": ["one", "two"],
+    "Mapping[str, str]": {"10.0.0.1": "10.0.0.2"},
     "ManualCommands": ContainerManualCommands("docker"),
     "Container": container("running"),
     "Container | None": container("running"),

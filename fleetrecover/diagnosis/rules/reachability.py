@@ -784,7 +784,7 @@ def _sole_member_address_finding(survey: Survey, node: NodeFacts) -> Finding:
     )
     check = _(
         "a NAT gives the same signs, so first run `{nc}` on a client of this etcd. If it connects, change nothing.",
-        nc=Typed(f"nc -vz {address} {ports[address]}"),
+        nc=Typed(f"nc -vz {address} {ports.get(address, 2379)}"),
     )
     return finding.with_advice(join_paragraphs([check, _("Otherwise {advice}", advice=finding.advice)]))
 
@@ -797,7 +797,7 @@ def lost_peer_address_finding(nodes: Sequence[NodeFacts], *, survey: Survey | No
     moved = [node for node in nodes if node.lost_peer_addresses]
     if not moved:
         return None
-    if survey is not None and moved[0].is_healthy:
+    if survey is not None and moved[0].is_healthy and len(moved[0].members or ()) == 1:
         return _sole_member_address_finding(survey, moved[0])
     return _PEER_ADDRESS_GONE.build_finding(
         moved[0].name if len(moved) == 1 else None,

@@ -283,6 +283,11 @@ started() {
 FR_FILES='/etc/kubernetes/pki/etcd/server.crt /etc/kubernetes/pki/etcd/peer.crt /etc/kubernetes/pki/etcd/healthcheck-client.crt /etc/kubernetes/pki/apiserver.crt /etc/kubernetes/pki/apiserver-etcd-client.crt /etc/kubernetes/pki/apiserver-kubelet-client.crt /etc/kubernetes/pki/front-proxy-client.crt /etc/kubernetes/controller-manager.conf /etc/kubernetes/scheduler.conf /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /etc/kubernetes/kubelet.conf' FR_COMPONENTS='kube-apiserver kube-controller-manager kube-scheduler' FR_MOST=65536
 … kubeadm-certificates.sh
 
+=== moved_control_plane
+control-plane-address: at most 20.0 s, 8388608 bytes, exit codes 0
+FR_HOME=/etc/kubernetes FR_KUBELET_FLAGS='/var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_KEPT='issuer|audiences'
+… control-plane-address.sh
+
 === local_addresses
 local-addresses: at most 20.0 s, 8388608 bytes, exit codes 0
 [ "$(cat /proc/sys/net/ipv4/ip_nonlocal_bind 2>/dev/null)" != 1 ] || exit 0
