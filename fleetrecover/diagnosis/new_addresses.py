@@ -96,7 +96,10 @@ def _list_steps(
         *control_plane.endpoint_steps(planes, addresses),
         *certificates,
         *edits,
-        _("run `{recover}`, which restarts the controller manager and the scheduler. Then go on with this list"),
+        _(
+            "give the kubelet a minute to start etcd, then run `{recover}`. It restarts the controller manager and the "
+            "scheduler. Then go on with this list"
+        ),
         *control_plane.steps_after_recover(survey, survey.node(first), planes[first], addresses),
     ]
 

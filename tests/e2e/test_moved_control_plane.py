@@ -69,6 +69,11 @@ class Movable(Cluster):
         for name in self.addresses:
             wait_until(lambda name=name: self.lab.exec(name, has_failed).returncode == 0, "etcd to fail", TIMEOUT, 1)
 
+    def await_etcd(self):
+        for name, address in self.addresses.items():
+            listens = ["bash", "-c", f"exec 3<>/dev/tcp/{address}/2380"]
+            wait_until(lambda name=name, argv=listens: self.lab.exec(name, argv).returncode == 0, "etcd", TIMEOUT, 1)
+
     def identity(self):
         return self.run(self.first.name, f"cd {PKI} && sha256sum ca.* sa.* etcd/ca.* front-proxy-ca.*")
 
@@ -114,9 +119,9 @@ def test_a_new_pod_runs_on_a_worker_after_the_printed_lines(cluster, tmp_path):
         if line.startswith("ssh "):
             type_lines(f"`{line}`")
         elif line.startswith("fleetrecover "):
-            ran = tool.run(
-                *shlex.split(line)[1:], *(["--yes", lab.name] if "recover" in line.split() else []), timeout=900
-            )
+            cluster.await_etcd()
+            confirmation = ["--yes", lab.name] if line == "fleetrecover recover" else []
+            ran = tool.run(*shlex.split(line)[1:], *confirmation, timeout=900)
             print(ran.err, ran.out)
             assert ran.code == 0
         else:
