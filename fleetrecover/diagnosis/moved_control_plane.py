@@ -10,7 +10,7 @@ from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import MovedControlPlane, NodeFacts, Survey
 from fleetrecover.language import Typed, _
 from fleetrecover.runtime import manual
-from fleetrecover.shell.causes import API_SERVER_CERTIFICATE
+from fleetrecover.shell.causes import API_SERVER_CERTIFICATE, KUBELET_CONFIG
 
 _CERTIFICATE_NAME = re.compile(r"[\w.*:-]+", re.ASCII)
 
@@ -61,7 +61,7 @@ def api_server_certificate_steps(
 
 
 def edit_step(survey: Survey, node: NodeFacts, plane: MovedControlPlane, addresses: Mapping[str, str]) -> str:
-    command = manual.change_addresses_of_control_plane(files_to_edit(plane, addresses), addresses, plane.address)
+    command = manual.change_addresses_on_node(files_to_edit(plane, addresses), addresses, plane.address)
     return _(
         "put {address} in the files of etcd and Kubernetes: `{edit}`",
         address=addresses[plane.address],
@@ -85,9 +85,9 @@ def steps_after_recover(
     """Return the steps for the other nodes, which are unknown while Kubernetes is down, and for the stored objects."""
     return [
         _(
-            "on every other node, run `{edit}` as root. Change the address in copies of admin.conf too, such as "
+            "on every other node, run `{edit}` as root. Change the address in any other kubeconfig too, such as "
             "~/.kube/config, and in the --node-ip of a worker that has moved",
-            edit=Typed(manual.change_addresses_of_worker(addresses, plane.address)),
+            edit=Typed(manual.change_addresses_on_node([KUBELET_CONFIG], addresses, plane.address)),
         ),
         _(
             "change the ConfigMaps of kube-proxy and kubeadm: `{edit}`",

@@ -278,16 +278,9 @@ def kubeadm_reissue_api_server_cert(address: str, names: Sequence[str]) -> str:
     )
 
 
-def change_addresses_of_control_plane(files: Sequence[str], addresses: Mapping[str, str], lost: str) -> str:
-    """Replace addresses in a control plane's files. The copies go outside the kubelet's directory, or they would run too."""
+def change_addresses_on_node(files: Sequence[str], addresses: Mapping[str, str], lost: str) -> str:
+    """Replace addresses in a Kubernetes node's files. The copies go outside the kubelet's directory, or they would run too."""
     return _chain_commands(*_back_up_and_replace(join(files), addresses, lost), "systemctl restart kubelet")
-
-
-def change_addresses_of_worker(addresses: Mapping[str, str], lost: str) -> str:
-    """Replace addresses in the kubeconfigs of a node that has not moved. It needs a root shell, which expands the pattern."""
-    return _chain_commands(
-        *_back_up_and_replace(f"{KUBEADM_DIRECTORY}*.conf", addresses, lost), "systemctl restart kubelet"
-    )
 
 
 def change_addresses_in_config_maps(addresses: Mapping[str, str], lost: str) -> str:

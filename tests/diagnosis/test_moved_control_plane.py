@@ -10,9 +10,9 @@ from fleetrecover.diagnosis.kubernetes import check_api_servers
 from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Certificate, MovedControlPlane
+from fleetrecover.language import Typed
 from fleetrecover.language.message import iter_field_values
 from fleetrecover.model import Result
-from fleetrecover.runtime import manual
 from fleetrecover.shell.causes import read_moved_control_plane
 from fleetrecover.shell.kubernetes import ApiServer, ControlPlane
 from fleetrecover.survey.lost_addresses import confirm_moved_control_plane
@@ -130,7 +130,8 @@ def test_the_edit_replaces_only_the_whole_address_and_no_repetition_loses_the_ba
 
 
 def test_the_template_edits_the_kubeconfig_of_a_worker(disk):
-    disk.type(manual.change_addresses_of_worker({OLD: NEW}, OLD))
+    [line] = [each for each in iter_field_values(new_address_advice(moved(plane_at(OLD)))) if isinstance(each, Typed)]
+    disk.type(line)
     assert NEW in disk.path(f"{HOME}/kubelet.conf").read_text()
     assert OLD in disk.backup(f"{HOME}/kubelet.conf").read_text()
 
@@ -229,4 +230,5 @@ def test_an_address_that_the_host_only_lacks_is_not_lost(address, lost_by_etcd, 
     facts = node(1, moved_control_plane=plane_at(address), lost_addresses=lost_by_etcd)
     transport = FakeTransport({"etcd1": {"own-address": answer}})
     facts = confirm_moved_control_plane(NodeReader(facts.host, transport), facts, lambda: frozenset([NEW]))
-    assert (facts.moved_control_plane is not None, len(transport.asked)) == (is_lost, probes)
+    assert bool(facts.moved_control_plane) == is_lost
+    assert len(transport.asked) == probes

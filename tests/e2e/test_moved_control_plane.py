@@ -100,8 +100,7 @@ def cluster(request, labs, programs, tmp_path, monkeypatch):
 
 @types(
     manual.kubeadm_reissue_api_server_cert,
-    manual.change_addresses_of_control_plane,
-    manual.change_addresses_of_worker,
+    manual.change_addresses_on_node,
     manual.change_addresses_in_config_maps,
 )
 def test_a_new_pod_runs_on_a_worker_after_the_printed_lines(cluster, tmp_path):
