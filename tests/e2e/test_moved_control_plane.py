@@ -98,6 +98,17 @@ def cluster(request, labs, programs, tmp_path, monkeypatch):
     labs.pop("moved").down()
 
 
+def recover_as_advised(lab, tool):
+    """A kubelet can start a component between the plan and its re-check. `Next` then says to run the command again."""
+    for __ in range(3):
+        ran = tool.run("recover", "--yes", lab.name, timeout=900)
+        print(ran.err, ran.out)
+        if "the cluster changed while you reviewed the plan" not in ran.error:
+            break
+        assert ran.code == 20 and "Next: run the same command again" in ran.error
+    assert ran.code == 0
+
+
 @types(
     manual.kubeadm_reissue_api_server_cert,
     manual.change_addresses_on_node,
@@ -117,12 +128,12 @@ def test_a_new_pod_runs_on_a_worker_after_the_printed_lines(cluster, tmp_path):
     for line in quoted(screen):
         if line.startswith("ssh "):
             type_lines(f"`{line}`")
-        elif line.startswith("fleetrecover "):
+        elif line == "fleetrecover recover":
             cluster.await_etcd()
-            confirmation = ["--yes", lab.name] if line == "fleetrecover recover" else []
-            ran = tool.run(*shlex.split(line)[1:], *confirmation, timeout=900)
-            print(ran.err, ran.out)
-            assert ran.code == 0
+            recover_as_advised(lab, tool)
+        elif line == "fleetrecover verify":
+            verified = tool.run("verify", timeout=900)
+            assert verified.code == 0, verified.out
         else:
             assert type_on(lab, worker.name, f"sudo sh -c {shlex.quote(line)}").code == 0
 
