@@ -24,7 +24,7 @@ class SnapshotState(StrEnum):
     UNCHECKED = _("no checksum")  # a copy of a database, which may lag behind its WAL
     DAMAGED = "damaged"
     UNREADABLE = "unreadable"
-    NOT_READ = _("not checked")  # an object in a bucket that was not downloaded
+    NOT_READ = _("not checked")  # a file that was not verified, or an object that was not downloaded
 
 
 @dataclass(frozen=True)
@@ -68,6 +68,11 @@ class SnapshotCopy:
     def is_in_bucket(self) -> bool:
         """Whether it is an object in S3. Its `path` is then its URL."""
         return self.path.startswith(S3)
+
+    @property
+    def is_peeked(self) -> bool:
+        """Whether its revision and members were read, but it was not verified."""
+        return self.state is SnapshotState.NOT_READ and self.revision is not None
 
     @property
     def original_name(self) -> str:

@@ -162,8 +162,8 @@ def _list_bucket(
             return bucket.files(newest), ""
         own = [file for file in on_nodes if not are_members_unknown(survey, file.members)]
         names = [file.name for file in own if file.members]
-        rivals = [row.first_copy for row in make_catalogue(own).rows if row.is_intact] if seeks_latest else None
-        return bucket.search_for_cluster(survey, newest, names, rivals)
+        rivals = [row.first_copy for row in make_catalogue(own).rows if row.is_intact or row.first_copy.is_peeked]
+        return bucket.search_for_cluster(survey, newest, names, rivals if seeks_latest else None)
     except StoreError as error:
         return [], error.summary
 

@@ -23,12 +23,31 @@ def is_worth_reading(file: SnapshotCopy, found: Sequence[SnapshotCopy], count: i
     """
     if not seeks_latest:
         return sum(each.time >= file.listed_time for each in found) < count
-    intact = [each for each in found if each.state is SnapshotState.WHOLE]
-    if sum(each.listed_time >= file.listed_time for each in intact) < count:
+    compared = [each for each in found if each.state is SnapshotState.WHOLE or each.is_peeked]
+    if sum(each.listed_time >= file.listed_time for each in compared) < count:
         return True
     # The newer files may all be copies of old snapshots, which only a snapshot's own time rules out.
-    highest = max(intact, key=lambda each: each.revision or 0)
+    highest = max(compared, key=lambda each: each.revision or 0)
     return highest.taken is None or highest.taken < file.listed_time
+
+
+def _peek_if_superseded(
+    file: SnapshotCopy,
+    found: Sequence[SnapshotCopy],
+    now: datetime,
+    peek: Callable[[SnapshotCopy], SnapshotCopy | None],
+) -> SnapshotCopy | None:
+    """Return the unverified facts of a file that cannot be the latest, intact or not. None if it has to be verified.
+
+    It cannot be if an intact snapshot of the same members was taken after it, and has no lower revision.
+    """
+    intact = [each for each in found if each.state is SnapshotState.WHOLE]
+    later = [each for each in intact if each.taken is not None and file.listed_time <= each.taken <= now + AHEAD]
+    peeked = peek(file) if later else None
+    if peeked is None:
+        return None
+    revisions = [each.revision or 0 for each in later if each.members == peeked.members]
+    return peeked if revisions and (peeked.revision or 0) <= max(revisions) else None
 
 
 def open_newest_snapshots(
@@ -38,11 +57,13 @@ def open_newest_snapshots(
     count: int = 1,
     *,
     seeks_latest: bool = False,
+    peek: Callable[[SnapshotCopy], SnapshotCopy | None] = lambda _: None,
 ) -> Iterator[SnapshotCopy]:
     """Open the files that are worth reading, newest first, and yield the snapshots among them.
 
     Damaged snapshots are yielded too. A file without a database is yielded only if it is named like a usable snapshot,
-    for then its job has failed. Any other, such as a checksum or a log, is skipped.
+    for then its job has failed. Any other, such as a checksum or a log, is skipped. `peek` reads a file's revision and
+    members without verifying it, which takes a fraction of the time.
     """
     found: list[SnapshotCopy] = []
     others: dict[str, list[SnapshotCopy]] = {}
@@ -52,7 +73,8 @@ def open_newest_snapshots(
             continue
         if not is_worth_reading(file, found, count, seeks_latest=seeks_latest):
             continue
-        opened = open_file(file)
+        superseded = _peek_if_superseded(file, found, now, peek) if seeks_latest else None
+        opened = superseded or open_file(file)
         if not opened.is_snapshot:
             others.setdefault(series_of_name(file.name), []).append(opened)
             continue

@@ -381,7 +381,12 @@ class HostStore:
                 useless.append(opened)
             return opened
 
-        return open_newest_snapshots(ranked, now, open_file, count, seeks_latest=self.seeks_latest)
+        def peek(row: SnapshotCopy) -> SnapshotCopy | None:
+            is_known = self.verified.find(self._place, row.path) is not None  # its checksum costs less than a peek
+            db = None if is_known else self._peek(reader, by_path[row.path])
+            return None if db is None else replace(row, revision=db.revision, members=db.members)
+
+        return open_newest_snapshots(ranked, now, open_file, count, seeks_latest=self.seeks_latest, peek=peek)
 
     def _prefetch_for_peeks(self, reader: NodeReader, files: Sequence[commands.SnapshotFile]) -> None:
         unseen = [file for file in files if self._cache_key(file) not in self.cache.peeked]
@@ -499,7 +504,8 @@ class HostStore:
                 return replace(row, state=SnapshotState.NOT_READ)
             if (content := self._recall_archive(reader, file)) is not None:
                 return with_content(row, content)
-            if (db := self._peek(reader, file)) is not None:
+            may_stay_unverified = self.above is not None or self.assumes_intact
+            if may_stay_unverified and (db := self._peek(reader, file)) is not None:
                 peeked = replace(row, revision=db.revision, members=db.members)
                 if self.assumes_intact:
                     return replace(peeked, state=SnapshotState.WHOLE)
@@ -525,9 +531,7 @@ class HostStore:
         return known.content if sha256 == known.version else None
 
     def _peek(self, reader: NodeReader, file: commands.SnapshotFile) -> DbFacts | None:
-        """Return a file's facts without verifying it; None if they are unknown, or the file is verified anyway."""
-        if self.above is None and not self.assumes_intact:
-            return None
+        """Return a file's facts without verifying it; None if they are unknown."""
         key = self._cache_key(file)
         if key not in self.cache.peeked:
             self.cache.peeked[key] = peek_at_database(reader, file)

@@ -14,6 +14,7 @@ from fleetrecover.shell.base import TIMED_OUT
 from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.findings import snapshot_finding
 from fleetrecover.snapshots.listing import list_snapshots, list_snapshots_at_path
+from fleetrecover.snapshots.newest import RIVALS
 from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.cache import ReadCache
 from tests.fakes import surveys
@@ -74,6 +75,38 @@ def test_an_upload_of_a_file_on_the_nodes_is_not_downloaded(survey, tmp_path, mo
     bucket.add(name, snapshot_at(10), at=NOW.timestamp())
     (tmp_path / "node" / name).write_bytes(snapshot_at(10))
     assert (fetch_revision(survey, tmp_path), bucket.downloads) == (10, [])
+
+
+def save_hourly(directory, *contents):
+    """Write the snapshots under RKE's names, the oldest first."""
+    names = [f"2026-02-28T{hour:02}:00:00Z_etcd" for hour in range(len(contents))]
+    for name, content in zip(names, contents, strict=True):
+        (directory / name).write_bytes(content)
+    return names
+
+
+@pytest.mark.parametrize(
+    ("contents", "verified"),
+    [
+        pytest.param(list(map(snapshot_at, range(10, 18))), [17], id="one history"),
+        pytest.param(list(map(snapshot_at, (10, 11, 12, 2, 3))), [3, 12], id="a wipe"),
+        pytest.param([snapshot_at(10), snapshot_at(11), THEIRS], [99, 11], id="another cluster's is the newest"),
+        pytest.param([snapshot_at(10), snapshot_at(11), snapshot_at(12)[:-1] + b"!"], [11], id="a damaged one"),
+    ],
+)
+def test_the_search_for_the_latest_verifies_only_files_that_may_be_it(survey, tmp_path, contents, verified):
+    save_hourly(tmp_path / "node", *contents)
+    rows = list_snapshots(survey.fleet, LocalTransport(), newest=RIVALS, seeks_latest=True).rows
+    assert [row.revision for row in rows if row.is_intact] == verified
+    assert len(rows) == min(len(contents), RIVALS)
+
+
+def test_the_upload_of_a_file_that_was_only_peeked_at_is_not_downloaded(survey, tmp_path, monkeypatch):
+    bucket, contents = MemoryBucket(monkeypatch), [snapshot_at(10), snapshot_at(11)]
+    for name, content in zip(save_hourly(tmp_path / "node", *contents), contents, strict=True):
+        bucket.add(name, content, at=NOW.timestamp())
+    assert fetch_revision(survey, tmp_path) == 11
+    assert not bucket.downloads
 
 
 def test_an_object_that_cannot_be_downloaded_is_no_rival_of_a_later_snapshot(survey, tmp_path, monkeypatch):
