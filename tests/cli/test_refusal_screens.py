@@ -42,7 +42,8 @@ def test_an_etcd_that_waits_for_its_lock_is_not_to_be_stopped():
         silent = Problem("timeout", "no answer")
         seen = with_node(seen, each.name, status=None, members=None, status_problem=silent, symptoms=symptoms)
     shown = screen(seen)
-    assert "holds the file lock" in shown and "End any other process" in shown and "docker stop" not in shown
+    assert "waits for the lock on its database" in shown and "End any other process" in shown
+    assert "docker stop" not in shown and "holds the file lock" in screen(seen, "diagnose", "-v")
 
 
 @pytest.mark.parametrize("commented", [(), (HostRow("n4", "10.0.0.4"),)])
