@@ -10,7 +10,7 @@ from tests.e2e.outages import assert_whole, request
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
-QUOTA = 8_000_000
+QUOTA = 4_000_000
 
 
 def database(lab, name):
@@ -27,9 +27,10 @@ def fill_quota(lab):
 @pytest.mark.parametrize("has_writers", [True, False])
 def test_only_the_member_that_returns_is_defragmented_and_every_member_takes_writes(fleet, has_writers):
     lab, tool = fleet(3, "3.5.16")
-    for host in lab.hosts:
-        lab.shell(host.name, "docker stop etcd; docker rm etcd")
-        run_etcd(lab, host.name, ("/usr/local/bin/etcd", f"/usr/local/bin/etcd --quota-backend-bytes={QUOTA}"))
+    # A replay packs its pages more tightly, by an amount that varies. Half the quota is sure to be passed.
+    for name, quota in (("etcd1", 2 * QUOTA), ("etcd2", 2 * QUOTA), ("etcd3", QUOTA)):
+        lab.shell(name, "docker stop etcd; docker rm etcd")
+        run_etcd(lab, name, ("/usr/local/bin/etcd", f"/usr/local/bin/etcd --quota-backend-bytes={quota}"))
     lab.wait_healthy()
     client = lab.client()
     keys = client.fill("/k/", 20)
@@ -37,13 +38,11 @@ def test_only_the_member_that_returns_is_defragmented_and_every_member_takes_wri
     lab.wait_healthy(["etcd1", "etcd2"])
     lab.fill_disk("etcd3")
     try:
-        # A replay packs its pages more tightly, so one quota of history may just fit.
-        for _ in range(3):
-            fill_quota(lab)
-            cleared = tool.run("recover", "--yes", lab.name)
-            print(cleared.err, cleared.out)
-            assert cleared.code == 10 and "Start etcd on etcd3" not in cleared.err
-            assert "etcd3 may raise the alarm again" in " ".join(cleared.err.split())
+        fill_quota(lab)
+        cleared = tool.run("recover", "--yes", lab.name)
+        print(cleared.err, cleared.out)
+        assert cleared.code == 10 and "Start etcd on etcd3" not in cleared.err
+        assert "etcd3 may raise the alarm again" in " ".join(cleared.err.split())
     finally:
         lab.unfill_disk("etcd3")
     earlier = client.put("/history", "first", "etcd1")
