@@ -1,6 +1,7 @@
 """`Next` moves a control plane that the real kubeadm has made to new addresses, and a new pod then runs on a worker."""
 
 import os
+import re
 import shlex
 
 import pytest
@@ -12,7 +13,7 @@ from fleetrecover.lab.client import Client
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 from tests.e2e import stacked
-from tests.e2e.advice import quoted, type_lines, type_on, types, with_sudo_password
+from tests.e2e.advice import type_lines, type_on, types, with_sudo_password
 from tests.e2e.conftest import OWNER, process
 from tests.e2e.past import change_address, moved
 from tests.e2e.stacked import PKI, TIMEOUT, Cluster, arguments
@@ -125,7 +126,9 @@ def test_a_new_pod_runs_on_a_worker_after_the_printed_lines(cluster, tmp_path):
     print(refused.err, refused.out)
     screen = refused.error.partition("Next:")[2]
     assert refused.code == 20 and "old address back" in screen.partition("ssh ")[0]
-    for line in quoted(screen):
+    lines = re.findall(r"(?m)^ {7,}(\S.*)$", screen)
+    assert len(lines) == 3 * cluster.members + 4
+    for line in lines:
         if line.startswith("ssh "):
             type_lines(f"`{line}`")
         elif line == "fleetrecover recover":
