@@ -13,11 +13,12 @@ from fleetrecover.lab.client import Client
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 from tests.e2e import stacked
-from tests.e2e.advice import type_lines, type_on, types, with_sudo_password
+from tests.e2e.advice import quoted, type_lines, type_on, types, with_sudo_password
 from tests.e2e.conftest import OWNER, process
 from tests.e2e.past import change_address, moved
 from tests.e2e.stacked import PKI, TIMEOUT, Cluster, arguments
 from tests.e2e.tool import Tool
+from tests.terminal import next_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -106,7 +107,7 @@ def recover_as_advised(lab, tool):
         print(ran.err, ran.out)
         if "the cluster changed while you reviewed the plan" not in ran.error:
             break
-        assert ran.code == 20 and "Next: run the same command again" in ran.error
+        assert ran.code == 20 and quoted(next_of(ran.error)) == ["fleetrecover recover"]
     assert ran.code == 0
 
 
