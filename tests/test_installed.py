@@ -112,3 +112,9 @@ def test_make_install_needs_only_debians_python_and_replaces_no_other_fab(tmp_pa
     without_network = debian.type("cd checkout; make install 2>&1", env={"PIP_RETRIES": "0"}, code=2)
     assert "Installed" not in without_network
     assert debian.type("rm -r checkout .cache; .local/bin/fleetrecover --version") == f"fleetrecover {__version__}\n"
+
+
+@pytest.mark.parametrize("name", ["README.md", "README.zh.md"])
+def test_the_readme_begins_with_the_install_pages_line(name: str) -> None:
+    first_command = re.search(r"```sh\n([^#\n]*)", (ROOT / name).read_text())[1]
+    assert first_command.strip() == install_block("make").strip()
