@@ -196,11 +196,12 @@ def free_database_space(driver: Driver, step: s.FreeSpace) -> str:
 def defragment_member(driver: Driver, step: s.Defragment) -> str:
     """Shrink a member's database without discarding history, and disarm the step's alarms."""
     ctl = driver.etcdctl_for(step.node)
-    # The compaction that it has replayed may still be deleting keys. One at revision 0 discards nothing, and waits for that.
-    driver.run_action(step, space.compact(ctl, 0))
+    # The compaction that it has replayed may still be deleting keys. One at revision 1 discards nothing, and waits for that.
+    # At revision 0, etcd would cache the hash that its corruption check asks for, and raise a false CORRUPT later.
+    driver.run_action(step, space.compact(ctl, 1))
     size = _defragment(driver, step, ctl)
     if size >= step.quota > 0:
-        hint = _("once a write has raised the alarm NOSPACE, `{recover}` compacts the history")
+        hint = _("under the alarm NOSPACE, which any write raises, `{recover}` compacts the history")
         raise _build_full_database_error(step, size, hint)
 
     def has_nothing_to_disarm() -> bool:

@@ -275,7 +275,7 @@ def test_a_wiped_one_of_two_swapped_members_is_removed_before_the_other_takes_it
     node.container, node.data = replace(node.container, state="exited"), None
     _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
-    assert not plan.notes
+    assert plan.notes == ("a database that outgrows its quota on n1 is defragmented",)
     kinds = [step for step in plan.steps if isinstance(step, RemoveMember | UpdateMember | AddMember)]
     assert [type(step) for step in kinds] == [RemoveMember, UpdateMember, AddMember]
     assert [step.member_id for step in kinds if isinstance(step, RemoveMember | UpdateMember)] == [2, 1]

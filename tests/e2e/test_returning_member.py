@@ -66,9 +66,8 @@ def test_only_the_member_that_returns_is_defragmented_and_every_member_takes_wri
     assert_whole(lab, tool, keys)
 
 
-def test_a_member_that_stays_above_its_quota_does_not_end_the_run_with_0(fleet):
-    """Its quota is smaller than the others', and nobody has compacted the history."""
-    lab, tool = fleet(3, "3.5.16")
+def outgrow_quota_of_stopped_member(lab):
+    """The quota of etcd3 is smaller than the others', and nobody has compacted the history. Returns the keys."""
     client = lab.client()
     keys = client.fill("/k/", 20)
     lab.shell("etcd3", "docker stop etcd; docker rm etcd")
@@ -78,9 +77,32 @@ def test_a_member_that_stays_above_its_quota_does_not_end_the_run_with_0(fleet):
     lab.wait_healthy(["etcd1", "etcd2"])
     for _ in range(40):
         client.put("/churn", "x" * 100_000, "etcd1")
+    return keys
+
+
+def test_a_member_that_stays_above_its_quota_does_not_end_the_run_with_0(fleet):
+    lab, tool = fleet(3, "3.5.16")
+    client = lab.client()
+    keys = outgrow_quota_of_stopped_member(lab)
     stuck = tool.run("recover", "--yes", lab.name)
     print(stuck.err, stuck.out)
     assert stuck.code == 21 and "No member takes writes" in " ".join(stuck.err.split())
     assert tool.run("recover", "--yes", lab.name).code == 0
     client.put("/after", "1", "etcd3")
+    assert_whole(lab, tool, keys)
+
+
+def test_a_start_compacts_if_the_defragmentation_is_not_enough_and_the_hashes_stay_current(fleet):
+    lab, tool = fleet(3, "3.5.16")
+    client = lab.client()
+    keys = outgrow_quota_of_stopped_member(lab)
+    lab.shell("etcd2", "docker stop etcd")
+    with client.writer(threads=1, hosts=["etcd1"]) as writer:
+        done = tool.run("recover", "--yes", lab.name)
+        keys |= writer.stop()
+    assert done.code == 0, done.err
+    assert "is defragmented, or else compacted" in " ".join(done.err.split())
+    before = request(lab, "etcd1", "maintenance/hashkv", {})["hash"]
+    client.put("/after", "1", "etcd3")
+    assert request(lab, "etcd1", "maintenance/hashkv", {})["hash"] != before
     assert_whole(lab, tool, keys)

@@ -217,7 +217,8 @@ class RecoveryRun:
     def replan_and_repair(self, applied: Plan) -> tuple[Survey, Plan]:
         """Survey the cluster, which now has a quorum, and repair it. Return that survey and the last plan that was applied."""
         survey, diagnosis, plan = self.plan_again(applied)
-        if self._defragment_returned_members(survey, applied.run):  # that plan would compact the history
+        # That plan would compact the history. If the defragmentation fails, the next one does.
+        if self._defragment_returned_members(survey, applied.run) is not None:
             survey, diagnosis, plan = self.plan_again(applied)
         before = self._attempt.survey if self._attempt is not None else survey
         lost = _unreachable_host_reasons(
@@ -238,15 +239,14 @@ class RecoveryRun:
         self.run_stages(self.build_driver_for_plan(survey, plan), plan)
         return survey, plan
 
-    def _defragment_returned_members(self, survey: Survey, run: str) -> bool:
-        """Defragment the members that have outgrown their quota as they caught up, each once. Return whether there were any."""
+    def _defragment_returned_members(self, survey: Survey, run: str) -> Failures | None:
+        """Defragment the members that have outgrown their quota as they caught up, each once. None if there is none."""
         stage = defragment_stage(survey, self._catching_up, run)
         if stage is None:
-            return False
+            return None
         self._catching_up -= {step.node for step in stage.steps}
         upload_missing_binaries(survey, self.env.transport, self.env.events)
-        self.failures.update(self._build_driver(survey).run_stage(stage))
-        return True
+        return self._build_driver(survey).run_stage(stage)
 
     def retry_after_failures(self, survey: Survey, applied: Plan) -> tuple[Survey, Plan]:
         """Do what a second run would about the failures. Return the last plan that was applied, with its survey."""
@@ -617,7 +617,9 @@ class RecoveryRun:
 
         def verify() -> tuple[Survey, Verification]:
             survey = take_survey(fleet, transport, logs=logs, cache=cache)
-            if current is not None and self._defragment_returned_members(survey, current.plan.run):
+            failures = self._defragment_returned_members(survey, current.plan.run) if current is not None else None
+            if failures is not None:
+                self.failures.update(failures)
                 survey = take_survey(fleet, transport, logs=logs, cache=cache)
             return verify_cluster(fleet, transport, build_expectation, survey)
 

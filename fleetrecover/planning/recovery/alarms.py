@@ -84,7 +84,8 @@ def announce_defragmentation(ctx: PlanContext, joins: Collection[str]) -> tuple[
         if node.name in joins or (is_behind and not node.is_healthy):
             hosts.append(node.name)
     if hosts:
-        ctx.notes.append(_("a database that outgrows its quota on {hosts} is defragmented", hosts=", ".join(hosts)))
+        note = _("a database that outgrows its quota on {hosts} is defragmented", hosts=", ".join(hosts))
+        ctx.notes.append(_("{note}, or else compacted", note=note) if ctx.remedy is Remedy.START else note)
     return tuple(hosts)
 
 

@@ -470,6 +470,7 @@ def test_a_start_promises_no_repair_of_a_left_out_host(facts: dict[str, Any], de
     making = replace(plan_context(seen), survey=with_node(seen, "n3", **facts), options=RecoverOptions(frozenset(dead)))
     assert build_plan(making, diagnose(seen, RecoverOptions())).notes == (
         "etcd is down on n1, n2: container etcd is not running",
+        "a database that outgrows its quota on n2 is defragmented, or else compacted",
     )
 
 
