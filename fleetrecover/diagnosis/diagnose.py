@@ -43,7 +43,7 @@ from fleetrecover.diagnosis.rules.runs import RunNamed, block_if_restore_is_open
 from fleetrecover.diagnosis.rules.versions import blocking_version_findings
 from fleetrecover.diagnosis.suggestions import add_dead_to_commands, recover_command_with_survivor
 from fleetrecover.etcd.log import compare_logs
-from fleetrecover.facts import RESEED, NodeFacts, Survey
+from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import N_, RECOVER, Ours, Rerun, _
 from fleetrecover.language.message import map_fields
 from fleetrecover.survivor.choice import ProofKind
@@ -96,18 +96,8 @@ def _would_strand_clients(survey: Survey, found: Diagnosis, survivor: str) -> bo
     serving = [
         node for node in survey.healthy_nodes if node.name in found.given_up and Replica.from_node(node).has_revisions
     ]
-    serving = [node for node in serving if not _has_only_an_earlier_state(node, survey.node(survivor))]
     # A k3s server that founded another cluster has its own CA, so none of its clients can resume on the kept one.
     return any(not server_directory_with_foreign_ca(survey, node, survey.node(survivor)) for node in serving)
-
-
-def _has_only_an_earlier_state(node: NodeFacts, survivor: NodeFacts) -> bool:
-    """Return whether a member was restored alone to a revision that the survivor has passed, and has taken no write since."""
-    if node.log is None or node.status is None or survivor.status_if_healthy is None:
-        return False
-    # A restore begins its WAL with one entry for each member. A later start of the log could hide writes.
-    is_as_restored = node.log.snapshot.index == 1 and node.log.writes == 0
-    return is_as_restored and node.status.revision <= survivor.status_if_healthy.revision
 
 
 def _hosts_given_up_by_run(survey: Survey, options: RecoverOptions) -> tuple[str, ...]:

@@ -86,15 +86,15 @@ def test_the_choice_of_a_side_has_the_dead_option_that_it_will_need_and_repeats_
     assert diagnose(seen, replace(options, dead=frozenset({"etcd2"}))).remedy is Remedy.RESET
 
 
-@pytest.mark.parametrize(
-    ("writes", "revision", "remedy"), [(0, 10, Remedy.REPAIR), (1, 10, Remedy.RESET), (0, 11, Remedy.RESET)]
-)
-def test_a_member_that_was_restored_alone_is_replaced_without_downtime_if_it_has_no_revision_of_its_own(
-    writes: int, revision: int, remedy: Remedy
+@pytest.mark.parametrize(("keep_revision", "remedy"), [(True, Remedy.REPAIR), (False, Remedy.RESET)])
+def test_a_member_that_was_restored_alone_is_replaced_without_downtime_only_on_request(
+    keep_revision: bool, remedy: Remedy
 ) -> None:
+    """Its snapshot may be of another history, even at a revision that the survivor has passed."""
     own = log(1, [(2, 3)], cluster=8)
-    own = replace(own, snapshot=replace(own.snapshot, index=1), writes=writes)
-    alone = replace(status(1, healthy=True, leader=1), cluster_id=8, revision=revision)
-    restored = node(1, own, status=alone, members=members(1), db=database(revision))
-    found = diagnose(survey(restored, serving(2, 1, 2, 3), serving(3, 1, 2, 3)), RecoverOptions(survivor="etcd2"))
+    own = replace(own, snapshot=replace(own.snapshot, index=1), writes=0)
+    alone = replace(status(1, healthy=True, leader=1), cluster_id=8, revision=10)
+    restored = node(1, own, status=alone, members=members(1), db=database(10))
+    options = RecoverOptions(survivor="etcd2", keep_revision=keep_revision)
+    found = diagnose(survey(restored, serving(2, 1, 2, 3), serving(3, 1, 2, 3)), options)
     assert (found.remedy, found.given_up) == (remedy, ("etcd1",))

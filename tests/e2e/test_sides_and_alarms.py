@@ -207,7 +207,7 @@ def test_nospace_is_not_cleared_on_a_disk_without_room_to_defragment(fleet: Flee
 
 
 @pytest.mark.slow
-def test_a_member_that_was_restored_alone_and_took_no_write_is_replaced_while_the_others_serve(fleet: Fleet) -> None:
+def test_a_member_that_was_restored_alone_is_replaced_with_keep_revision_while_the_others_serve(fleet: Fleet) -> None:
     lab, tool = fleet(3, "3.5.16")
     keys = lab.client().fill("/k/", 20)
     url, name = f"https://{lab.host('etcd3').address}:2380", lab.state.hosts[2].member
@@ -220,7 +220,9 @@ def test_a_member_that_was_restored_alone_and_took_no_write_is_replaced_while_th
     )
     lab.wait_healthy()
     processes = [lab.shell(each, "pgrep -x etcd") for each in ("etcd1", "etcd2")]
-    done = run_first(tool, finding(tool, "two-clusters")["advice"], "--yes", lab.name)
+    advice = finding(tool, "two-clusters")["advice"]
+    assert "add --keep-revision" in " ".join(run_first(tool, advice).err.split())
+    done = run_first(tool, advice, "--keep-revision", "--yes", lab.name)
     assert done.code == 0, done.err
     assert [lab.shell(each, "pgrep -x etcd") for each in ("etcd1", "etcd2")] == processes
     assert_whole(lab, tool, keys)
