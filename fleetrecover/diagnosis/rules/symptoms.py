@@ -5,6 +5,7 @@
 
 from collections.abc import Iterator, Sequence
 
+from fleetrecover import limits
 from fleetrecover.cluster.histories import is_data_given_up
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import addresses_of, host_of_url, live_members, members_of_configuration
@@ -89,16 +90,24 @@ def _frequent_election_findings(survey: Survey) -> Iterator[Finding]:
     seen = {node.name: node.symptoms for node in survey.healthy_nodes if node.symptoms is not None}
     name = max(seen, key=lambda name: seen[name].elections, default=None)
     if name is not None and seen[name].elections >= FREQUENT_ELECTIONS:
-        is_over = seen[name].elected_ago >= _SETTLED or _has_recent_run(survey)
+        is_over = seen[name].elected_ago >= _SETTLED or _ended_with_run(survey, seen[name].elected_ago)
         declared = _PAST_ELECTIONS if is_over else ELECTIONS
         yield declared.build_finding(name, count=seen[name].elections, minutes=_MINUTES, seconds=seen[name].elected_ago)
 
 
-def _has_recent_run(survey: Survey) -> bool:
-    """Return whether the log's window may reach back to a run. Its outage, and its own restarts, explain the elections."""
+def _ended_with_run(survey: Survey, elected_ago: float) -> bool:
+    """Return whether the last election came no later than a recent run's last start of an etcd, which explains it."""
     now = parse_iso_timestamp(survey.taken_at) or 0.0
-    starts = (parse_run_start_time(run.id) for run in list_runs(survey))
-    return any(start is not None and abs(now - start.timestamp()) < 2 * WINDOW for start in starts)
+    runs = (parse_run_start_time(run.id) for run in list_runs(survey))
+    if not any(start is not None and abs(now - start.timestamp()) < 2 * WINDOW for start in runs):
+        return False
+    uptimes = [
+        now + (node.clock_offset or 0.0) - started
+        for node in survey.healthy_nodes
+        for container in node.running_containers
+        if (started := parse_iso_timestamp(container.started_at))
+    ]
+    return any(uptime - elected_ago < limits.SOON for uptime in uptimes)
 
 
 REPEATED_STOPS = FindingType(

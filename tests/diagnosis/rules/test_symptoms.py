@@ -63,9 +63,13 @@ def test_a_cause_with_a_symptom_degrades_and_gets_no_repair(serves, facts, named
     assert named in found.diagnosis.why
 
 
-def test_the_elections_around_a_run_do_not_spoil_its_result():
-    survey = replace(surveyed(symptoms=Symptoms(elections=9, elected_ago=5)), taken_at="2026-01-01T00:02:00Z")
-    assert diagnose_and_verify(survey, RecoverOptions()).verdict is Verdict.HEALTHY
+@pytest.mark.parametrize(("started", "verdict"), [("00:01:50", Verdict.HEALTHY), ("00:00:30", Verdict.DEGRADED)])
+def test_elections_spoil_the_result_of_a_run_only_if_they_go_on_after_its_last_start(started, verdict):
+    survey = surveyed(symptoms=Symptoms(elections=9, elected_ago=5))
+    *others, last = survey.nodes
+    containers = tuple(replace(each, started_at=f"2026-01-01T{started}Z") for each in last.containers)
+    survey = replace(survey, nodes=(*others, replace(last, containers=containers)), taken_at="2026-01-01T00:02:00Z")
+    assert diagnose_and_verify(survey, RecoverOptions()).verdict is verdict
 
 
 def test_an_unhealthy_member_without_a_known_cause_reports_its_warnings_and_is_repaired():
