@@ -55,6 +55,9 @@ def _describe_loss_of_remedy(survey: Survey, diagnosis: Diagnosis, loss: DataLos
             return [possible, window.text, *outliers]
         if not loss.is_none:
             return [_("possible (the members' contents differ)"), *outliers]
+        unread = [each.label for each in diagnosis.voters if not each.host or not survey.accessible_node(each.host)]
+        if unread and diagnosis.remedy is Remedy.START:  # it may have been reset by force, or the others rolled back
+            return [_("none, unless the cluster went on with only {hosts}", hosts=", ".join(unread))]
         return [_("none")]
     if window is None:
         return [_("none") if loss.is_none else _CHOSEN]
