@@ -13,12 +13,11 @@ from fleetrecover.lab.client import Client
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 from tests.e2e import stacked
-from tests.e2e.advice import quoted, type_lines, type_on, types, with_sudo_password
+from tests.e2e.advice import type_lines, type_on, types, with_sudo_password
 from tests.e2e.conftest import OWNER, process
 from tests.e2e.past import change_address, moved
 from tests.e2e.stacked import PKI, TIMEOUT, Cluster, arguments
 from tests.e2e.tool import Tool
-from tests.terminal import next_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -100,17 +99,6 @@ def cluster(request, labs, programs, tmp_path, monkeypatch):
     labs.pop("moved").down()
 
 
-def recover_as_advised(lab, tool):
-    """A kubelet can start a component between the plan and its re-check. `Next` then says to run the command again."""
-    for __ in range(3):
-        ran = tool.run("recover", "--yes", lab.name, timeout=900)
-        print(ran.err, ran.out)
-        if "the cluster changed while you reviewed the plan" not in ran.error:
-            break
-        assert ran.code == 20 and quoted(next_of(ran.error)) == ["fleetrecover recover"]
-    assert ran.code == 0
-
-
 @types(
     manual.kubeadm_reissue_api_server_cert,
     manual.change_addresses_on_node,
@@ -134,7 +122,9 @@ def test_a_new_pod_runs_on_a_worker_after_the_printed_lines(cluster, tmp_path):
             type_lines(f"`{line}`")
         elif line == "fleetrecover recover":
             cluster.await_etcd()
-            recover_as_advised(lab, tool)
+            recovered = tool.run("recover", "--yes", lab.name, timeout=900)
+            print(recovered.err, recovered.out)
+            assert recovered.code == 0
         elif line == "fleetrecover verify":
             verified = tool.run("verify", timeout=900)
             assert verified.code == 0, verified.out

@@ -9,6 +9,7 @@ Saved plans store the fingerprint, so the keys and values of the basis must neve
 
 import hashlib
 from collections.abc import Mapping
+from dataclasses import replace
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import calculate_revision_bump
@@ -19,6 +20,7 @@ from fleetrecover.cluster.supervisors import is_recreated_by_unit, units_recreat
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.start import RESTART
 from fleetrecover.steps.labels import step_display_name
 
 Basis = Mapping[tuple[str, str], object]
@@ -194,6 +196,10 @@ def _describe_step_for_basis(survey: Survey, step: s.Step) -> str:
 
 def describe_plan_changes(survey: Survey, plan: Plan, new_survey: Survey, new_plan: Plan) -> tuple[str, ...]:
     """Describe why a new plan is not the confirmed one; empty if it is. A host that is now in or out explains the steps."""
+    # A kubelet may restart the control plane by itself at any moment, and the run then only does less.
+    remaining = {stage.name for stage in new_plan.stages}
+    stages = (stage for stage in plan.stages if stage.name in remaining or not stage.name.startswith(RESTART))
+    plan = replace(plan, stages=tuple(stages))
     changes = describe_basis_changes(
         build_fingerprint_basis(survey, plan, by_host=True), build_fingerprint_basis(new_survey, new_plan, by_host=True)
     )

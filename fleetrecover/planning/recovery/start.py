@@ -34,6 +34,9 @@ from fleetrecover.steps import (
     build_stage,
 )
 
+RESTART = "restart-"
+"""Precedes the host in the name of a stage that restarts its control plane."""
+
 
 def start_intact_members_stages(
     ctx: PlanContext, names: tuple[str, ...], *, latest: str | None = None
@@ -119,7 +122,7 @@ def with_dependent_restart_stages(ctx: PlanContext, stages: list[Stage | None]) 
         lane = [] if node.name in opened else plan_open_run(ctx, node, ctx.survivor)
         lane += [StopDependents(*where, names=names), StartDependents(*where, names=names), AwaitApiServer(*where)]
         title = _("Restart the control plane on {node}", node=node.name)
-        restarts.append(build_stage(f"restart-{node.name}", title, [lane], essential=[node.name]))
+        restarts.append(build_stage(RESTART + node.name, title, [lane], essential=[node.name]))
     return [*stages, *restarts]
 
 

@@ -249,6 +249,15 @@ def test_a_host_whose_obstacle_comes_or_goes_during_the_prompt_is_named_instead_
         refuse_if_plan_changed(*whole, *without)
 
 
+def test_a_restart_of_the_control_plane_may_drop_out_of_a_confirmed_plan_but_not_come_into_it() -> None:
+    restarted = FakeFleet.broken(3, wiped=2).survey()
+    outdated = with_node(restarted, "n1", outdated_dependents=("kube-scheduler",))
+    without, with_restart = ((each, plan_for_survey(each)) for each in (restarted, outdated))
+    assert describe_plan_changes(*with_restart, *without) == ()
+    with pytest.raises(Refused, match="additional steps: stop etcd's dependents"):
+        refuse_if_plan_changed(*without, *with_restart)
+
+
 def test_removed_and_added_steps_are_reported_separately() -> None:
     before, after = ({("", "step   1"): "Fence on n1", ("", "step   2"): f"Join on {name}"} for name in ("n2", "n3"))
     assert describe_basis_changes(before, after) == (
