@@ -10,10 +10,11 @@ if ! command -v python3 >/dev/null && [ "$(id -u)" -eq 0 ] && command -v apt-get
   DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends python3 python3-venv ca-certificates >/dev/null
 fi
 
-if ! "$venv/bin/python" -c 'import pip, sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
+if ! "$venv/bin/python" -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
   python=$(scripts/python.sh "$PWD/.venv-python")
   "$python" -m venv --clear "$venv"
 fi
+"$venv/bin/python" -c 'import pip' 2>/dev/null || "$venv/bin/python" -m ensurepip >/dev/null
 "$venv/bin/python" -m pip install -q --no-compile --disable-pip-version-check -r requirements-test.txt
 "$venv/bin/python" -m pip install -q --no-compile --disable-pip-version-check --no-deps -e .
 touch "$venv/.ready"

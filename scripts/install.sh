@@ -16,6 +16,11 @@ if ! "$venv/bin/python" -c 'import pip, sys; sys.exit(sys.version_info < (3, 15)
 fi
 echo "Installing fleetrecover into $home"
 "$venv/bin/python" -m pip install -q --disable-pip-version-check --constraint requirements-test.txt '.[s3]'
+if [ -e "$bin/fleetrecover" ] && [ "$(readlink "$bin/fleetrecover")" != "$venv/bin/fleetrecover" ]; then
+  earlier=$(mktemp "$home/earlier.XXXXXX")
+  mv "$bin/fleetrecover" "$earlier"
+  echo "$bin/fleetrecover belonged to another installation, and is now $earlier"
+fi
 ln -sfn "$venv/bin/fleetrecover" "$bin/fleetrecover"
 
 # Prints a fab that is not ours, and that our link would overwrite, or hide by coming first in PATH.

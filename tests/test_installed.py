@@ -100,10 +100,13 @@ def test_make_install_needs_only_debians_python_and_replaces_no_other_fab(tmp_pa
     assert "keep-data" in debian.type("cd checkout; ~/.local/bin/fab --list")
     assert "another installation" not in install()
 
-    fab.unlink()
-    fab.write_text("the user's own")
-    assert f"{HOME}/.local/bin/fab belongs to another installation" in install()
+    for command in (fab, fab.with_name("fleetrecover")):
+        command.unlink()
+        command.write_text("the user's own")
+    told = install()
+    assert f"{HOME}/.local/bin/fab belongs to another installation" in told
     assert fab.read_text() == "the user's own"
+    assert debian.path(re.search(r"and is now (\S+)", told)[1]).read_text() == "the user's own"
 
     fab.rename(debian.path("/usr/bin/fab")).chmod(0o755)
     assert "/usr/bin/fab belongs to another installation" in install()
