@@ -95,7 +95,7 @@ def test_the_nomad_job_is_valid_hcl_and_calls_existing_commands() -> None:
 
 
 def test_a_documented_alert_watches_for_the_absence_of_a_sample_that_every_check_writes() -> None:
-    [selector] = re.findall(r"(?m)^absent\((fleetrecover_.*)\)$", (ROOT / "docs/check.md").read_text())
+    [selector] = re.findall(r"(?m)^absent\((fleetrecover_\S*)\) ", (ROOT / "docs/check.md").read_text())
     metrics = Metrics()
     metrics.add_failure("prod", 3)
     assert f"\n{selector} 0\n" in metrics.render()

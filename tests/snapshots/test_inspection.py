@@ -239,14 +239,14 @@ class TestChoice:
         assert transport.names.count("snapshot-fetch") == downloads
         return file.content.keys, transport.names.count("snapshot-facts")
 
-    def test_a_name_verifies_only_the_download_and_latest_the_newest_six(self):
+    def test_a_name_verifies_only_the_download_and_latest_only_the_newest(self):
         assert self.find("2020-01-02T00:00:00Z_etcd") == (2, 0)
         assert self.find("2020-01-03T00:00:00Z_etcd.zip@etcd1") == (3, 0)
-        assert self.find("latest") == (6, 6)
+        assert self.find("latest") == (6, 1)
 
     def test_latest_passes_over_a_damaged_snapshot(self):
         self.save(6, snapshot(6)[:-32] + bytes(32))
-        assert self.find("latest") == (5, 6)
+        assert self.find("latest") == (5, 2)
 
     def test_an_old_snapshot_that_was_unzipped_today_is_not_the_latest(self):
         (self.directory / "unzipped").write_bytes(snapshot(2))

@@ -198,7 +198,7 @@ def test_leftover_containers_and_missing_restart_policies_are_reported() -> None
 def test_a_nospace_alarm_degrades_the_cluster_and_advises_recover() -> None:
     found = judged(alarms=("NOSPACE 3",))
     assert found.verdict is Verdict.DEGRADED
-    assert found.remedy is Remedy.REPAIR and "`fleetrecover recover` compacts" in found.findings[0].advice
+    assert found.remedy is Remedy.REPAIR and "`fleetrecover recover` will compact" in found.findings[0].advice
 
 
 # --- the probes ---
