@@ -637,6 +637,7 @@ class MovedControlPlane:
     address: str
     port: int
     _: KW_ONLY
+    is_probed: bool = False  # the kubelet probes the API server at that address
     endpoint: str = ""  # the name or address that admin.conf calls
     files: tuple[tuple[str, str], ...] = ()  # (path, address), for each IPv4 address in its settings
     missing_keys: tuple[str, ...] = ()  # those of its CAs that the host lacks

@@ -33,6 +33,8 @@ def new_address_advice(survey: Survey) -> str | None:
     moves = {}
     for node in survey.nodes:
         lost = {*node.lost_addresses, *node.lost_peer_addresses}
+        if node.name in planes and lost and planes[node.name].address not in lost:
+            del planes[node.name]  # it is on another network, whose new address is unknown. `verify` names its files
         if node.name in planes:
             lost.add(planes[node.name].address)
         if not lost:

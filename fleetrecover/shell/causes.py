@@ -198,7 +198,10 @@ def _parse_moved_control_plane(result: Result) -> MovedControlPlane | None:
                 files.append((path, value))
     if not address:
         return None
-    return MovedControlPlane(address, port, endpoint=endpoint, files=tuple(files), missing_keys=tuple(missing))
+    is_probed = "probed" in result.text.splitlines()
+    return MovedControlPlane(
+        address, port, is_probed=is_probed, endpoint=endpoint, files=tuple(files), missing_keys=tuple(missing)
+    )
 
 
 def find_missing_user(instance: Container) -> Probe[str] | None:

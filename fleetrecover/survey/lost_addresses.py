@@ -45,12 +45,20 @@ def collect_lost_addresses(reader: NodeReader, node: NodeFacts, own: Container, 
 
 
 def confirm_moved_control_plane(reader: NodeReader, node: NodeFacts, local: LocalAddresses) -> NodeFacts:
-    """Keep `moved_control_plane` only if etcd has lost the same address, or nothing answers there."""
+    """Keep `moved_control_plane` only if etcd has lost the same address, or the kubelet's probes get no answer there.
+
+    An address that is only advertised may be a NAT's, or a virtual one that is down during the outage.
+    """
     plane = node.moved_control_plane
     if plane is None:
         return node
     is_lost = plane.address in (*node.lost_addresses, *node.lost_peer_addresses)
-    if not is_lost and _FIXED_ADDRESS.fullmatch(plane.address) and plane.address != node.host.address:
+    if (
+        not is_lost
+        and plane.is_probed
+        and _FIXED_ADDRESS.fullmatch(plane.address)
+        and plane.address != node.host.address
+    ):
         is_lost = bool(_find_unreachable(reader, {plane.address: plane.port}, local))
     return replace(node, addresses=tuple(sorted(local()))) if is_lost else replace(node, moved_control_plane=None)
 
@@ -60,34 +68,42 @@ def _collect_for_sole_member(reader: NodeReader, node: NodeFacts, own: Container
     advertised = _unconfirmed_client_addresses(node, own) if own.server is None else {}  # k3s and RKE2 use loopback
     unreachable = _find_unreachable(reader, advertised, local)
     # A NAT may forward an address for every machine but the one behind it.
-    lost = tuple(address for address in unreachable if _is_unreachable_from_here(address, advertised[address]))
-    if lost and not _has_ready_api_server(reader, node, advertised, local):
+    lost = tuple(address for address in unreachable if _answers_workstation(address, advertised[address]) is False)
+    if lost and _is_loss_confirmed(reader, node, advertised, local):
         return replace(node, lost_peer_addresses=lost, addresses=tuple(sorted(local())))
     # With the host's addresses, `find_misplaced_members` can tell that the member list still has the old one.
-    listed = _fixed_addresses(url for member in node.members or () for url in member.peer_urls).keys()
+    listed = _fixed_addresses(url for member in node.members or () for url in member.peer_urls)
     current = _fixed_addresses(own.peer_urls).keys()
-    if listed and current and listed.isdisjoint(current) and current <= local():
+    has_moved = listed and current and current.isdisjoint(listed) and current <= local()
+    if has_moved and _find_unreachable(reader, listed, local):  # one that answers is forwarded on purpose
         return replace(node, addresses=tuple(sorted(local())))
     return node
 
 
-def _has_ready_api_server(reader: NodeReader, node: NodeFacts, ports: dict[str, int], local: LocalAddresses) -> bool:
-    """Return whether the host has a ready API server that may use its member. A name may stand for any host."""
+def _is_loss_confirmed(reader: NodeReader, node: NodeFacts, ports: dict[str, int], local: LocalAddresses) -> bool:
+    """Return whether the host's API server is down, or else the workstation reaches etcd at the host's own address."""
     server = reader.read_or_none(query_api_server(lists=False)) if node.api_server else None
-    if server is None or not server.ready:
-        return False
-    own = {*LOOPBACK, *local(), *ports}
-    hosts = [host_of_url(url) for url in server.etcd_servers if port_of_url(url) in ports.values()]
-    return any(host in own or not is_ip_address(host) for host in hosts)
+    if server is not None and server.ready is False:
+        return True
+    if server is not None and server.ready:
+        own = {*LOOPBACK, *local(), *ports}
+        hosts = [host_of_url(url) for url in server.etcd_servers if port_of_url(url) in ports.values()]
+        if any(host in own or not is_ip_address(host) for host in hosts):  # a name may stand for any host
+            return False
+    # Behind a firewall or a jump host, every address is silent.
+    return any(_answers_workstation(node.host.address, port) for port in ports.values())
 
 
-def _is_unreachable_from_here(address: str, port: int) -> bool:
-    """Return whether the workstation gets no answer. A refusal is an answer, and a failure to try proves nothing."""
+def _answers_workstation(address: str, port: int) -> bool | None:
+    """Return whether the workstation gets an answer, which a refusal is too. None if it could not try."""
     try:
         connect_tcp(address, port, limits.PORT).close()
+    except ConnectionRefusedError:
+        return True
     except OSError as error:
-        return isinstance(error, TimeoutError) or error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH)
-    return False
+        is_silent = isinstance(error, TimeoutError) or error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH)
+        return False if is_silent else None
+    return True
 
 
 def _find_unreachable(reader: NodeReader, ports: dict[str, int], local: LocalAddresses) -> tuple[str, ...]:

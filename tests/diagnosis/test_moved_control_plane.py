@@ -28,13 +28,16 @@ FILES = {
     f"{HOME}/admin.conf": f"    server: https://{BALANCER}:6443\n    client-key-data: c2VjcmV0\n",
     f"{HOME}/kubelet.conf": "    server: https://ADDRESS:6443\n",
     f"{HOME}/manifests/etcd.yaml": f"    - --initial-cluster=a=https://ADDRESS:2380,b=https://{OLD}1:2380\n",
+    f"{HOME}/manifests/kube-scheduler.yaml": (
+        f"    - --bind-address=ADDRESS\n    - --name={OLD}\n    image: {OLD}:5000/a\n      path: /data/etcd-{OLD}\n"
+    ),
     f"{HOME}/manifests/kube-apiserver.yaml": (
         "    - --advertise-address=ADDRESS\n    - --secure-port=8443\n    - --event-ttl=2h\n"
         f"    - --service-account-issuer=https://{OLD}:6443\n    - --api-audiences=https://{OLD}:6443\n"
         "        host: ADDRESS\n"
     ),
-    f"{HOME}/manifests/other.yaml": f"    - --oidc-issuer-url=https://{OLD}:32000\n",
-    "/var/lib/kubelet/kubeadm-flags.env": 'KUBELET_KUBEADM_ARGS="--node-ip=ADDRESS"\n',
+    f"{HOME}/manifests/kube-vip.yaml": f"    - name: address\n      value: {OLD}\n",
+    "/var/lib/kubelet/kubeadm-flags.env": f'KUBELET_KUBEADM_ARGS="--node-ip=ADDRESS --hostname-override={OLD}"\n',
     f"{PKI}/ca.key": "key",
     f"{PKI}/etcd/ca.key": "key",
 }
@@ -80,7 +83,12 @@ def disk(tmp_path):
 
 
 def plane_at(old, **more):
-    values = {"endpoint": old, "files": tuple((path, old) for path in EDITED), "names": ("cp", "10.96.0.1", old)}
+    values = {
+        "is_probed": True,
+        "endpoint": old,
+        "files": tuple((path, old) for path in EDITED),
+        "names": ("cp", "10.96.0.1", old),
+    }
     return MovedControlPlane(old, 6443, **(values | more))
 
 
@@ -103,6 +111,7 @@ def lines_with(word, advice):
 def test_the_probe_reads_the_lost_address_and_its_files(disk, shell):
     plane = disk.probe(shell)
     assert (plane.address, plane.port, plane.endpoint, plane.missing_keys) == (OLD, 8443, BALANCER, ())
+    assert plane.is_probed
     assert {path for path, address in plane.files if address == OLD} == set(EDITED)
     disk.path(f"{PKI}/ca.key").unlink()
     assert disk.probe(shell).missing_keys == (f"{PKI}/ca.key",)
@@ -124,7 +133,7 @@ def test_the_edit_replaces_only_the_whole_address_and_no_repetition_loses_the_ba
         }
     for path in EDITED:
         assert disk.backup(f"{path}.~1~").read_text() == FILES[path].replace("ADDRESS", OLD)
-    assert len(list(disk.path(f"{HOME}/manifests").iterdir())) == 3
+    assert len(list(disk.path(f"{HOME}/manifests").iterdir())) == 4
     assert disk.path(f"/root/before-{OLD}").stat().st_mode & 0o077 == 0
     assert disk.path("systemctl").read_text() == "restart kubelet\n" * 2
 
@@ -159,7 +168,7 @@ def test_every_host_gets_every_address_and_the_endpoints_host_is_edited_last():
     advice = new_address_advice(moved(*(plane_at(f"192.0.2.{n}", endpoint=OLD) for n in (1, 2, 3))))
     edits = lines_with("restart kubelet", advice)
     assert [each.host.name for each in edits] == ["etcd2", "etcd3", "etcd1"]
-    assert all(f"/10.0.0.{n}/g" in each.command for n in (1, 2, 3) for each in edits)
+    assert all(f"110.0.0.{n},g" in each.command for n in (1, 2, 3) for each in edits)
     assert advice.rindex("certs apiserver") < advice.index("restart kubelet") and "DNS" not in advice
 
 
@@ -190,6 +199,12 @@ def test_where_the_lines_would_be_wrong_only_etcd_is_moved_and_the_reason_is_giv
 def test_kubeadm_is_not_asked_for_etcds_certificates_without_their_key():
     advice = new_address_advice(moved(plane_at(OLD, missing_keys=(f"{PKI}/etcd/ca.key",))))
     assert "have your CA issue" in advice and "kubeadm init" not in advice
+
+
+def test_etcd_gets_its_lines_if_the_api_server_has_lost_another_address():
+    seen = moved(plane_at(BALANCER))
+    advice = new_address_advice(replace(seen, nodes=(replace(seen.nodes[0], lost_addresses=(OLD,)),)))
+    assert lines_with(f"//{NEW}:", advice) and "kube-apiserver" not in advice
 
 
 def verified(*planes, ready=False):
@@ -232,3 +247,13 @@ def test_an_address_that_the_host_only_lacks_is_not_lost(address, lost_by_etcd, 
     facts = confirm_moved_control_plane(NodeReader(facts.host, transport), facts, lambda: frozenset([NEW]))
     assert bool(facts.moved_control_plane) == is_lost
     assert len(transport.asked) == probes
+
+
+def test_a_virtual_address_that_is_down_is_not_lost(disk):
+    """The kubelet probes the API server at the host's own address."""
+    manifest = f"    - --advertise-address={BALANCER}\n        host: {NEW}\n"
+    disk.path(f"{HOME}/manifests/kube-apiserver.yaml").write_text(manifest)
+    facts = node(1, moved_control_plane=disk.probe())
+    reader = NodeReader(facts.host, FakeTransport({"etcd1": {"own-address": "nowhere"}}))
+    assert facts.moved_control_plane.address == BALANCER
+    assert confirm_moved_control_plane(reader, facts, lambda: frozenset([NEW])).moved_control_plane is None

@@ -24,8 +24,9 @@ READY = "curl=0\nstatus=200\n"
 
 @pytest.fixture(autouse=True)
 def workstation(monkeypatch):
+    """The attempts to connect to OLD. The host's own address answers."""
     connect = mock.Mock(side_effect=TimeoutError)
-    monkeypatch.setattr(lost_addresses, "connect_tcp", connect)
+    monkeypatch.setattr(lost_addresses, "connect_tcp", lambda *to: connect(*to) if to[0] == OLD else mock.Mock())
     return connect
 
 
@@ -71,11 +72,21 @@ def test_an_address_that_answers_the_workstation_or_was_not_tried_is_not_lost(wo
     assert concluded().exit_code == 0
 
 
+@pytest.mark.parametrize(("state", "code"), [({}, 0), ({"api_server": "curl=7\nstatus=000\n"}, 10)])
+def test_a_workstation_that_reaches_etcd_at_no_address_is_no_witness(monkeypatch, state, code):
+    monkeypatch.setattr(lost_addresses, "connect_tcp", mock.Mock(side_effect=TimeoutError))
+    assert concluded(**state).exit_code == code
+
+
+def test_a_listed_peer_url_that_is_forwarded_stays():
+    assert concluded(NEW, listed=OLD, own_address="").diagnosis.remedy is Remedy.NONE
+
+
 def test_a_real_refusal_is_an_answer(monkeypatch):
     monkeypatch.undo()
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
-        assert not lost_addresses._is_unreachable_from_here(*closed.getsockname())
+        assert lost_addresses._answers_workstation(*closed.getsockname())
 
 
 def test_an_address_that_a_nat_forwards_for_the_host_is_not_lost(workstation):
