@@ -57,7 +57,7 @@ def test_only_the_member_that_returns_is_defragmented_and_every_member_takes_wri
     print(done.err, done.out)
     assert done.code == 0 and "Defragment etcd3" in done.err
     assert "outgrows its quota on etcd3" in " ".join(done.err.split())
-    assert database(lab, "etcd3").st_size < QUOTA
+    assert int(request(lab, "etcd3", "maintenance/status", {})["dbSize"]) < QUOTA
     assert {name: database(lab, name).st_ino for name in files} == files
     for host in lab.hosts:
         client.put("/after", "1", host.name)
