@@ -112,7 +112,7 @@ deb: archive  ## dist/fleetrecover_VERSION_ARCH.deb: the archive as a package fo
 
 docs: $(READY) .venv-docs/.ready  ## the site, in English and Chinese: site/index.html
 	@$(BIN)/python scripts/pages.py
-	@NO_MKDOCS_2_WARNING=1 .venv-docs/bin/mkdocs build --strict --quiet
+	@NO_MKDOCS_2_WARNING=1 .venv-docs/bin/mkdocs build --strict
 	@echo "site/index.html"
 
 .venv-docs/.ready: docs/requirements.txt | $(READY)
