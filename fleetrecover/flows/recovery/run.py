@@ -37,7 +37,15 @@ from fleetrecover.endings.run_advice import (
     missing_hosts_advice,
     stopped_units_advice,
 )
-from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, Undetermined, Unreachable, strip_host_prefix
+from fleetrecover.errors import (
+    CommandFailed,
+    FleetRecoverError,
+    Refused,
+    StoppedPartWay,
+    Undetermined,
+    Unreachable,
+    strip_host_prefix,
+)
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, mark_permanent_containers
 from fleetrecover.flows.last_checks import await_and_check_kubernetes
 from fleetrecover.flows.leave_out import LeftOut, describe_continuation_run, journal_continuation_run
@@ -69,6 +77,7 @@ from fleetrecover.planning.recovery.agreement import (
 from fleetrecover.planning.recovery.alarms import defragment_stage, stale_clients_warning
 from fleetrecover.planning.undo.planner import plan_restart_after_fence
 from fleetrecover.records.results import RecoveryReport, StepResult
+from fleetrecover.shell.codes import NO_SPACE
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery
 from fleetrecover.steps import (
     AddMember,
@@ -217,8 +226,12 @@ class RecoveryRun:
     def replan_and_repair(self, applied: Plan) -> tuple[Survey, Plan]:
         """Survey the cluster, which now has a quorum, and repair it. Return that survey and the last plan that was applied."""
         survey, diagnosis, plan = self.plan_again(applied)
-        # That plan would compact the history. If the defragmentation fails, the next one does.
-        if self._defragment_returned_members(survey, applied.run) is not None:
+        failures = self._defragment_returned_members(survey, applied.run)  # that plan would compact the history
+        if failures is not None:
+            for name, error in failures.items():
+                # If the database is still too large, or has no room, the next plan compacts it.
+                if not (isinstance(error, CommandFailed) and error.exit_code in (0, NO_SPACE)):
+                    self.failures[name] = error
             survey, diagnosis, plan = self.plan_again(applied)
         before = self._attempt.survey if self._attempt is not None else survey
         lost = _unreachable_host_reasons(
