@@ -100,5 +100,5 @@ def steps_after_recover(
 def _replace_addresses(name: str, addresses: Mapping[str, str]) -> str:
     """Change a name as the printed lines change it in a file."""
     for old, new in addresses.items():
-        name = re.sub(rf"\b{re.escape(old)}\b", new, name)
+        name = re.sub(rf"^{re.escape(old)}\b", new, name)
     return name

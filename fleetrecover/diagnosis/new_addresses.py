@@ -33,13 +33,14 @@ def new_address_advice(survey: Survey) -> str | None:
     moves = {}
     for node in survey.nodes:
         lost = {*node.lost_addresses, *node.lost_peer_addresses}
-        if node.name in planes and lost and planes[node.name].address not in lost:
-            del planes[node.name]  # it is on another network, whose new address is unknown. `verify` names its files
+        new = _new_address(survey, node)
+        has_two_networks = node.host.address in node.addresses and node.host.address != new
+        if node.name in planes and planes[node.name].address not in lost and (lost or has_two_networks):
+            del planes[node.name]  # etcd's address may not be the API server's. `verify` names its files
         if node.name in planes:
             lost.add(planes[node.name].address)
         if not lost:
             continue
-        new = _new_address(survey, node)
         if len(lost) > 1 or new is None:
             return None
         moves[node.name] = (lost.pop(), new)

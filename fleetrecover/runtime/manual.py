@@ -25,7 +25,7 @@ from fleetrecover.shell.units import blocking_drop_in_path
 
 _NEW_PKI = "/run/new-pki"
 _OFFLINE = "--kubernetes-version $(kubeadm version -o short)"  # otherwise kubeadm looks up the latest release
-_BEFORE_ADDRESS = "//|(address|node-ip)=|(address|host|ndpoint|value): |- "
+_BEFORE_ADDRESS = r"//|,|- |(ddress|node-ip|servers|host|ndpoint|value)[=: ]\W*"
 """What precedes an address that is listened on or called. In a node's name, an image or a path, it has to stay."""
 RKE_SNAPSHOTS = "/opt/rke/etcd-snapshots"
 
@@ -308,7 +308,8 @@ def _back_up_and_replace(files: str, addresses: Mapping[str, str], lost: str) ->
     """
     backup = quote(f"/root/before-{lost}")
     edits = [f"/name:.*({TOKEN_SETTINGS})/N", f"/{TOKEN_SETTINGS}/b"]
-    edits += [rf"s,({_BEFORE_ADDRESS}){old.replace('.', '[.]')}\b,\1{new},g" for old, new in addresses.items()]
+    for old, new in addresses.items():  # before `=`, it is a member's name
+        edits.append(rf"s@({_BEFORE_ADDRESS}){old.replace('.', '[.]')}([^0-9=]|$)@\1{new}\3@g")
     return [
         f"mkdir -p -m 700 {backup}",
         f"cp -p --backup=numbered {files} {backup}",

@@ -30,6 +30,7 @@ FILES = {
     f"{HOME}/manifests/etcd.yaml": f"    - --initial-cluster=a=https://ADDRESS:2380,b=https://{OLD}1:2380\n",
     f"{HOME}/manifests/kube-scheduler.yaml": (
         f"    - --bind-address=ADDRESS\n    - --name={OLD}\n    image: {OLD}:5000/a\n      path: /data/etcd-{OLD}\n"
+        f'      value: localhost,ADDRESS,.svc\n    bindAddress: "ADDRESS"\n    - --cluster=a=b,{OLD}=https://ADDRESS:2380\n'
     ),
     f"{HOME}/manifests/kube-apiserver.yaml": (
         "    - --advertise-address=ADDRESS\n    - --secure-port=8443\n    - --event-ttl=2h\n"
@@ -156,10 +157,10 @@ def test_the_config_maps_keep_the_issuer_on_the_line_after_its_name(disk):
 
 
 def test_the_new_certificate_keeps_every_other_name():
-    names = ("cp", "*.example.org", "fd00::1", f"{OLD}0", OLD)
+    names = ("cp", "*.example.org", "fd00::1", f"{OLD}0", f"api.{OLD}.example.org", OLD)
     advice = new_address_advice(moved(plane_at(OLD, names=names)))
     [line] = lines_with("certs apiserver", advice)
-    assert f'"cp,*.example.org,fd00::1,{OLD}0,{NEW}"' in line.command
+    assert f'"cp,*.example.org,fd00::1,{OLD}0,api.{OLD}.example.org,{NEW}"' in line.command
     assert advice.startswith("give each host its old address back") and NESTED_QUOTE not in advice
     assert not lines_with("certs apiserver", new_address_advice(moved(plane_at(OLD, names=("cp", NEW)))))
 
@@ -168,7 +169,7 @@ def test_every_host_gets_every_address_and_the_endpoints_host_is_edited_last():
     advice = new_address_advice(moved(*(plane_at(f"192.0.2.{n}", endpoint=OLD) for n in (1, 2, 3))))
     edits = lines_with("restart kubelet", advice)
     assert [each.host.name for each in edits] == ["etcd2", "etcd3", "etcd1"]
-    assert all(f"110.0.0.{n},g" in each.command for n in (1, 2, 3) for each in edits)
+    assert all(f"110.0.0.{n}\\3@g" in each.command for n in (1, 2, 3) for each in edits)
     assert advice.rindex("certs apiserver") < advice.index("restart kubelet") and "DNS" not in advice
 
 
@@ -205,6 +206,15 @@ def test_etcd_gets_its_lines_if_the_api_server_has_lost_another_address():
     seen = moved(plane_at(BALANCER))
     advice = new_address_advice(replace(seen, nodes=(replace(seen.nodes[0], lost_addresses=(OLD,)),)))
     assert lines_with(f"//{NEW}:", advice) and "kube-apiserver" not in advice
+
+
+def test_the_api_server_is_not_moved_onto_etcds_own_network():
+    seen = moved(plane_at(OLD))
+    [facts] = seen.nodes
+    host = replace(facts.host, etcd_address="172.16.9.9")
+    facts = replace(facts, host=host, lost_addresses=(), addresses=("172.16.9.9", NEW), containers=())
+    assert new_address_advice(replace(seen, nodes=(facts,))) is None
+    assert new_address_advice(replace(seen, nodes=(replace(facts, host=replace(host, etcd_address=None)),)))
 
 
 def verified(*planes, ready=False):
