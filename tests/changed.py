@@ -5,7 +5,7 @@ from fnmatch import fnmatch
 from pathlib import PurePosixPath
 
 COMMITS = 10
-BUDGET = 600
+BUDGET = 300
 """Seconds of the added tests, one at a time."""
 
 ON_THE_LAB = {

@@ -25,11 +25,11 @@ def two_of_three(**facts):
     return with_node(stopped_survey(3, 0, 1), "n2", **facts)
 
 
-def test_a_plain_start_loses_nothing():
+def test_a_plain_start_names_the_members_that_were_not_read():
     survey = two_of_three()
     found = diagnose(survey, WITHOUT_N3)
     assert found.remedy is Remedy.START
-    assert describe_data_loss(survey, found) == ["none"]
+    assert describe_data_loss(survey, found) == ["none, unless the cluster went on with only n3"]
 
 
 @pytest.mark.parametrize("survivor", [None, "n1"])
