@@ -29,6 +29,9 @@ from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.wal import read_remote_log
 
+STILL_FULL = 0
+"""The exit code in the error for a database that stays above its quota. The commands that shrank it have succeeded."""
+
 
 def remove_member(driver: Driver, step: s.RemoveMember) -> str:
     """Remove a member, unless it is already gone."""
@@ -223,7 +226,7 @@ def _build_full_database_error(step: s.FreeSpace | s.Defragment, size: int, hint
         size=size / 1e6,
         quota=step.quota / 1e6,
     )
-    return CommandFailed(step.node, message, exit_code=0, hint=hint)
+    return CommandFailed(step.node, message, exit_code=STILL_FULL, hint=hint)
 
 
 def _full_quota_advice(driver: Driver, name: str, size: int) -> Advice:

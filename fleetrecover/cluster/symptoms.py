@@ -34,12 +34,17 @@ def database_size(node: NodeFacts) -> int | None:
     return node.db.size if node.db is not None else None
 
 
+def member_quota_bytes(survey: Survey, node: NodeFacts) -> int:
+    """Return a member's quota in bytes, which is negative if it has none. A host without an instance gets another's."""
+    configs = (own.config for each in (node, *survey.nodes) if (own := own_container(survey, each)))
+    return next((config.quota_backend_bytes for config in configs if config is not None), 0) or DEFAULT_QUOTA
+
+
 def database_quota(survey: Survey, node: NodeFacts) -> int | None:
     """Return a member's quota in bytes; None if it is unknown or switched off."""
     own = own_container(survey, node)
-    if own is None or own.config is None or own.config.quota_backend_bytes < 0:
-        return None
-    return own.config.quota_backend_bytes or DEFAULT_QUOTA
+    quota = member_quota_bytes(survey, node)
+    return quota if own is not None and own.config is not None and quota > 0 else None
 
 
 def has_unreadable_etcd_log(node: NodeFacts) -> bool:
@@ -118,12 +123,6 @@ def raised_alarm_kinds(nodes: Iterable[NodeFacts]) -> frozenset[str]:
         elif node.db is not None:
             kinds |= {alarm.kind for alarm in node.db.alarms}
     return frozenset(kinds)
-
-
-def member_quota_bytes(survey: Survey, node: NodeFacts) -> int:
-    """Return a member's quota in bytes, which is negative if it has none. A host without an instance gets another's."""
-    configs = (own.config for each in (node, *survey.nodes) if (own := own_container(survey, each)))
-    return next((config.quota_backend_bytes for config in configs if config is not None), 0) or DEFAULT_QUOTA
 
 
 def list_hosts_over_quota(survey: Survey) -> list[str]:

@@ -8,7 +8,7 @@ from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.driver import Driver, build_stage_failure_error
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.kubelets import restart_kubelets_meanwhile
-from fleetrecover.apply.membership import remove_failed_learner
+from fleetrecover.apply.membership import STILL_FULL, remove_failed_learner
 from fleetrecover.apply.start import failed_on_recreated_containers
 from fleetrecover.checks.kubernetes import with_kubernetes_health
 from fleetrecover.cluster.histories import SeenRevision
@@ -230,7 +230,7 @@ class RecoveryRun:
         if failures is not None:
             for name, error in failures.items():
                 # If the database is still too large, or has no room, the next plan compacts it.
-                if not (isinstance(error, CommandFailed) and error.exit_code in (0, NO_SPACE)):
+                if not (isinstance(error, CommandFailed) and error.exit_code in (STILL_FULL, NO_SPACE)):
                     self.failures[name] = error
             survey, diagnosis, plan = self.plan_again(applied)
         before = self._attempt.survey if self._attempt is not None else survey
