@@ -25,12 +25,12 @@ def killed(lab: Lab, point: Point, *words: str) -> None:
     assert code == -9, said
 
 
-def killed_in_0_11_0(lab, point, *words):
-    """The same with that release, which is taken from the repository."""
-    archive = ["git", "-C", matrix.ROOT, "archive", "5494d1e1", "fleetrecover", "tests"]
+def killed_in_last_release(lab, point, *words):
+    """The same with 0.12.0, which is taken from the repository."""
+    archive = ["git", "-C", matrix.ROOT, "archive", "253c7560", "fleetrecover", "tests"]
     released = subprocess.run(archive, capture_output=True, check=False)
     if released.returncode:
-        pytest.skip("this checkout lacks the commit of 0.11.0")
+        pytest.skip("this checkout lacks the commit of 0.12.0")
     with tempfile.TemporaryDirectory() as directory, pytest.MonkeyPatch.context() as patch:
         subprocess.run(["tar", "-x", "-C", directory], input=released.stdout, check=True)
         patch.setattr(matrix, "ROOT", directory)

@@ -35,6 +35,7 @@ from tests.fakes.recovery import finish
 from tests.fakes.surveys import container, database, members, node, status, survey
 from tests.fakes.transport import FakeTransport, failed
 from tests.flows.builders import Scenario, recovered_survey, scenario
+from tests.golden import fleets
 from tests.planning.builders import with_node
 
 __all__ = ["scenario"]
@@ -82,6 +83,16 @@ def test_a_plan_that_differs_after_the_second_survey_is_refused(scenario: Callab
         with pytest.raises(Refused, match="nothing was changed"):
             act(seen)
         assert (seen.looks, seen.done) == (2, [])
+
+
+def test_an_alarm_that_is_raised_during_the_prompt_is_named_as_the_reason(scenario):
+    fleet = fleets.serving()
+    fleet.node("n3").container = replace(fleet.node("n3").container, state="exited")
+    seen = scenario(fleet.survey(), with_node(fleet.survey(), "n1", alarms=("NOSPACE 1",)))
+    with pytest.raises(Refused) as refusal:
+        flow.recover(seen.env(), RecoverOptions())
+    assert "NOSPACE was raised while you reviewed the plan" in refusal.value.ending.brief
+    assert seen.done == []
 
 
 def test_recover_proceeds_if_the_second_survey_is_unchanged(scenario: Callable[..., Scenario]) -> None:
