@@ -8,10 +8,10 @@ import sys
 
 
 def use_locale_encoding() -> None:
-    """Make the standard streams use the encoding of the locale, which the terminal has. Python starts with UTF-8."""
-    encoding = codecs.lookup(locale.getencoding()).name
-    # The locale C, as in cron, says nothing about the reader, and ASCII cannot show Chinese.
-    follows_locale = encoding != "ascii" and not os.environ.get("PYTHONIOENCODING")
+    """Make the standard streams use the encoding of a Chinese locale such as GBK. Python starts with UTF-8."""
+    encoding = locale.getencoding().lower()
+    # English is readable in any locale, and there a path that is printed in a command must keep its bytes.
+    follows_locale = encoding in ("gbk", "gb2312", "gb18030") and not os.environ.get("PYTHONIOENCODING")
     for stream in (sys.stdin, sys.stdout, sys.stderr):
         # `fab` runs several commands, and a stream that has been read cannot be configured again.
         if follows_locale and isinstance(stream, io.TextIOWrapper) and codecs.lookup(stream.encoding).name != encoding:

@@ -1,6 +1,5 @@
 """`run-config` and `inspect`: read-only tools for one container or one file."""
 
-import sys
 from pathlib import Path
 from typing import Annotated
 
@@ -42,7 +41,7 @@ def run_config(
             }
         )
         return
-    sys.stdout.write(found.command)
+    typer.echo(found.command.encode(errors="surrogateescape"), nl=False)  # the node's bytes, in every locale
     if found.like:
         print_wrapped(
             settings.err,
