@@ -538,7 +538,6 @@ class DataDir:
     foreign: str = ""  # `backup_root` if it is a link or another user's; it is then not read
     no_engine: str = ""  # why a non-root login cannot act as root through the container runtime
     _: KW_ONLY
-    free_for_root: int | None = None  # `free` and the filesystem's reserve; read only if nothing is free
     absent: AbsentDisk | None = None  # the other fields then describe what lies below it
     unused_mount: AbsentDisk | None = None  # absent too, but optional or given up
     hiding_mount: str = ""  # mounted over the files that the running etcd uses

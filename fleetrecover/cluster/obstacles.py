@@ -37,7 +37,7 @@ def is_data_dir_read_only(node: NodeFacts) -> bool:
 
 
 def is_blocked_by_full_disk(node: NodeFacts) -> bool:
-    """Return whether the filesystem has no room for an etcd that is down, or has yet to create its files.
+    """Return whether the filesystem has no room for an etcd that has failed, or has yet to create its files.
 
     The free space alone does not rule out an etcd that has its files, because root may write in a reserve beyond it.
     """
@@ -47,8 +47,7 @@ def is_blocked_by_full_disk(node: NodeFacts) -> bool:
     is_staging = any(run_dir.has_moved_data for run_dir in node.open_run_dirs())
     # Docker keeps the error of a start after space was freed, so it counts only while there is none at all.
     has_no_room = data is not None and data.free < _RECORD_SPACE and not node.running_containers
-    has_no_reserve = data is not None and data.free_for_root is not None and data.free_for_root < SPACE_MARGIN
-    cannot_launch = has_no_room and (has_no_reserve or any(each.error for each in node.containers))
+    cannot_launch = has_no_room and any(each.error for each in node.containers)
     return ((is_empty and not is_staging) or bool(node.last_error) or cannot_launch) and _lacks_space(node)
 
 

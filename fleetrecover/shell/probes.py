@@ -279,7 +279,6 @@ def _parse_data_dir(path: str, real: str, single: Mapping[str, str], several: Ma
         inner=tuple(several["inner"]),
         wal=single.get("wal", ""),
         wal_size=int(_parse_number(single.get("walsize", "0"))) * 1024,
-        free_for_root=int(_parse_number(single["rootfree"])) if single.get("rootfree") else None,
         wal_free=int(_parse_number(single.get("walfree") or "0")) * 1024,
         wal_shared="walshared" in single,
         wal_mount="walmount" in single,

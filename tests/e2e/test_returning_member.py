@@ -38,6 +38,7 @@ def test_only_the_member_that_returns_is_defragmented_and_every_member_takes_wri
     lab.wait_healthy(["etcd1", "etcd2"])
     lab.fill_disk("etcd3")
     try:
+        assert b"no space left on device" in lab.exec("etcd3", ["docker", "start", "etcd"]).stderr
         fill_quota(lab)
         cleared = tool.run("recover", "--yes", lab.name)
         print(cleared.err, cleared.out)

@@ -166,9 +166,6 @@ if [ ! -d "$r.fleetrecover" ] && [ "$near" = "$r" ] && [ ! -w "${r%/*}/" ]; then
 free=$(free_kib "$near")
 [ -n "$free" ] || [ ! -x "$near" ] || { echo "stat does not give the free space of $near" >&2; exit 1; }
 echo "free=$free"
-if [ "${free:-1024}" -lt 1024 ]; then
-  stat -f -c '%f %S' "$near" | awk '/^[0-9]+ [0-9]+$/ { printf "rootfree=%.0f\n", $1 * $2 }'
-fi
 printf 'fs=%s\n' "$(stat -f -c %T "$near" 2>/dev/null)"
 for o in member member/wal member/snap; do
   if [ -L "$r/$o" ]; then echo "inner=$o is a symbolic link"; fi

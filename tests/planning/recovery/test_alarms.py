@@ -80,10 +80,11 @@ def test_a_quota_that_may_have_been_misread_changes_no_verdict():
         assert "over-quota" not in [found.code for found in diagnose(each, RecoverOptions()).findings]
 
 
-@pytest.mark.parametrize(("free_for_root", "is_left_out"), [(0, True), (10**9, False)])
-def test_a_stopped_member_on_a_full_disk_does_not_keep_the_alarm_raised(free_for_root, is_left_out):
+@pytest.mark.parametrize(("error", "is_left_out"), [("no space left on device", True), ("", False)])
+def test_a_member_that_has_failed_on_a_full_disk_does_not_keep_the_alarm_raised(error, is_left_out):
     survey = with_third_stopped(alarms=("NOSPACE 1",))
-    survey = with_node(survey, "n3", data=replace(survey.node("n3").data, free=0, free_for_root=free_for_root))
+    survey = with_node(survey, "n3", data=replace(survey.node("n3").data, free=0))
+    survey = with_node(survey, "n3", containers=(replace(survey.node("n3").containers[0], error=error),))
     plan = plan_for_survey(survey)
     assert ("n3" in plan.left_out) is is_left_out
     assert any("n3 may raise the alarm again" in note for note in plan.notes) is is_left_out
