@@ -69,7 +69,9 @@ def _collect_for_sole_member(reader: NodeReader, node: NodeFacts, own: Container
     unreachable = _find_unreachable(reader, advertised, local)
     # A NAT may forward an address for every machine but the one behind it.
     lost = tuple(address for address in unreachable if _answers_workstation(address, advertised[address]) is False)
-    if lost and _is_loss_confirmed(reader, node, advertised, local):
+    hosts = map(host_of_url, own.config.advertise_client_urls if own.config else ())
+    has_other = not {*lost, *LOOPBACK}.issuperset(hosts)
+    if lost and _is_loss_confirmed(reader, node, advertised, local, has_other=has_other):
         return replace(node, lost_peer_addresses=lost, addresses=tuple(sorted(local())))
     # With the host's addresses, `find_misplaced_members` can tell that the member list still has the old one.
     listed = _fixed_addresses(url for member in node.members or () for url in member.peer_urls)
@@ -80,8 +82,13 @@ def _collect_for_sole_member(reader: NodeReader, node: NodeFacts, own: Container
     return node
 
 
-def _is_loss_confirmed(reader: NodeReader, node: NodeFacts, ports: dict[str, int], local: LocalAddresses) -> bool:
-    """Return whether the host's API server is down, or else the workstation reaches etcd at the host's own address."""
+def _is_loss_confirmed(
+    reader: NodeReader, node: NodeFacts, ports: dict[str, int], local: LocalAddresses, *, has_other: bool
+) -> bool:
+    """Return whether the host's API server is down, or else the workstation reaches etcd at the host's own address.
+
+    If etcd `has_other` advertised addresses that are not lost, its clients may use those. Then only the API server counts.
+    """
     server = reader.read_or_none(query_api_server(lists=False)) if node.api_server else None
     if server is not None and server.ready is False:
         return True
@@ -91,7 +98,7 @@ def _is_loss_confirmed(reader: NodeReader, node: NodeFacts, ports: dict[str, int
         if any(host in own or not is_ip_address(host) for host in hosts):  # a name may stand for any host
             return False
     # Behind a firewall or a jump host, every address is silent.
-    return any(_answers_workstation(node.host.address, port) for port in ports.values())
+    return not has_other and any(_answers_workstation(node.host.address, port) for port in ports.values())
 
 
 def _answers_workstation(address: str, port: int) -> bool | None:

@@ -30,12 +30,12 @@ def workstation(monkeypatch):
     return connect
 
 
-def surveyed(advertised=OLD, *, listed=None, count=1, network="host", rke=False, **answers):
+def surveyed(advertised=OLD, *, second=(), listed=None, count=1, network="host", rke=False, **answers):
     """Return the survey of a healthy member that listens on all addresses, and the probes beyond the prefetched ones."""
     own = container_with_flags("3.5.16")
     config = replace(
         own.config,
-        advertise_client_urls=(f"https://{advertised}:2379",),
+        advertise_client_urls=tuple(f"https://{each}:2379" for each in (advertised, *second)),
         advertise_peer_urls=(f"https://{advertised}:2380",),
     )
     labels = {"io.rancher.rke.container.name": "etcd"} if rke else {}
@@ -76,6 +76,15 @@ def test_an_address_that_answers_the_workstation_or_was_not_tried_is_not_lost(wo
 def test_a_workstation_that_reaches_etcd_at_no_address_is_no_witness(monkeypatch, state, code):
     monkeypatch.setattr(lost_addresses, "connect_tcp", mock.Mock(side_effect=TimeoutError))
     assert concluded(**state).exit_code == code
+
+
+@pytest.mark.parametrize(
+    ("second", "state", "code"),
+    [(NEW, {}, 0), ("etcd1", {}, 0), ("127.0.0.1", {}, 10), (NEW, {"api_server": "curl=7\nstatus=000\n"}, 10)],
+    ids=["held", "a name", "loopback", "the API server is down"],
+)
+def test_a_second_advertised_address_that_works_keeps_the_member_healthy(second, state, code):
+    assert concluded(second=[second], **state).exit_code == code
 
 
 def test_a_listed_peer_url_that_is_forwarded_stays():
