@@ -234,8 +234,6 @@ class _HostKeeper:
         """Return whether a file only looks like a wiped cluster's, because it was written after the restored snapshot."""
         if lost.since < 0:  # the range is above the restored revision
             return False
-        if lost.since == 0:  # the restored snapshot has no time, so nothing shows that the file is later
-            return True
         copy = replace(self.store, above=None).inspect_file(file)
         if copy.taken is not None and copy.taken.timestamp() <= lost.since:
             return True

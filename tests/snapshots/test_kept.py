@@ -254,8 +254,15 @@ def test_a_later_file_with_a_lower_revision_moves_unless_it_is_shown_to_be_a_cop
     cluster.now += HOUR
     cluster.store("etcd1", "fetched.db", later_file(cluster.now))
     assert bool(describe_coming_moves(cluster.survey(), cluster, ReadCache(), given_up)) is moves
-    undated = replace(given_up, lost=[LostRevisions(0, 20, since=0)])
-    assert not describe_coming_moves(cluster.survey(), cluster, ReadCache(), undated)
+
+
+@pytest.mark.parametrize(("history", "moves"), [((), False), ((b"wiped",), True)], ids=["restored", "another history"])
+def test_the_last_write_decides_if_the_restored_snapshot_has_no_time(cluster, history, moves):
+    """A resumed restore reads its own copy, which has neither the name nor the time of the file."""
+    (cluster.directory / "restored").write_bytes(uncompacted(20))
+    cluster.store("etcd1", "night-2.db", uncompacted(10, *history))
+    given_up = GivenUp([LostRevisions(0, 20, since=0)], cluster.directory / "restored")
+    assert bool(describe_coming_moves(cluster.survey(), cluster, ReadCache(), given_up)) is moves
 
 
 def restore_and_undo(cluster, run, restored, old_revision, events=None):
