@@ -39,6 +39,8 @@ _USERS = {
 KUBEADM_FILES = {KUBEADM_DIRECTORY + file: user for file, user in _USERS.items()}
 """kubeadm's certificates, each with the static pod to restart after its renewal. etcd reads its own for each connection."""
 
+_NO_API_SERVER = "Failed to initialize CSINode"
+"""A young kubelet exits with this if its API server fails. After systemd's restart, it starts static pods as before."""
 _LOG_LINES = 300
 """Enough to include the error above the usage text that an older kubelet prints."""
 _ERROR = re.compile(r"^[EF]\d{4} |^Error: |^panic: |^containerd: |^failed to |^unable to |level=(?:error|fatal)")
@@ -77,6 +79,8 @@ def read_launcher_state(units: Sequence[str], *, of_kubelet: bool = False) -> Pr
         state, __, at_boot = states.partition(" ")
         if unit not in units:
             return None
+        if state == "restarting":
+            state = "running" if _NO_API_SERVER in _find_last_unit_error("failing", log) else "failing"
         return Launcher(unit, state, _find_last_unit_error(state, log), is_disabled=at_boot == "disabled")
 
     return Probe(Command("launcher", script, timeout=limits.PEEK + limits.JUST_STARTED), parse)

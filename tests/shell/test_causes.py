@@ -49,6 +49,32 @@ def test_a_unit_that_is_starting_again_after_an_exit_is_failing(tmp_path, substa
     assert parsed(probe, run(["sh"], probe.command, tools).stdout.decode()).state == state
 
 
+NO_API_SERVER = "F0109 21:30:02.1 7 csi_plugin.go:339] Failed to initialize CSINode after retrying: timed out waiting for the condition"
+SWAP = 'E0109 21:30:12.1 9 run.go:72] "command failed" err="running with swap on is not supported"'
+
+
+@pytest.mark.parametrize(
+    ("substate", "log", "state"),
+    [
+        ("auto-restart", [NO_API_SERVER], "running"),
+        ("failed", [NO_API_SERVER], "failing"),
+        ("auto-restart", [NO_API_SERVER, SWAP], "failing"),
+    ],
+    ids=["restarted", "given up", "a later error"],
+)
+def test_a_kubelet_that_only_missed_its_api_server_is_not_failing_while_systemd_restarts_it(
+    tmp_path, substate, log, state
+):
+    (tmp_path / "log").write_text("\n".join(log))
+    shown = f"LoadState=loaded SubState={substate} NRestarts=0 MainPID=0"
+    program(tmp_path, "systemctl", f'[ "$1" = show ] && printf "%s\\n" {shown} | grep "^$3="')
+    tools = program(tmp_path, "journalctl", f"cat {tmp_path}/log")
+    probe = causes.read_launcher_state(["kubelet"])
+    launcher = parsed(probe, run(["sh"], probe.command, tools).stdout.decode())
+    assert launcher.state == state
+    assert bool(launcher.error) is (state == "failing")
+
+
 @pytest.mark.parametrize(("written", "outdated"), [(100, ()), (150, ("kube-scheduler",)), (999, ())])
 def test_only_a_renewal_between_the_start_and_now_calls_for_a_restart(written, outdated):
     lines = (f"file /etc/kubernetes/scheduler.conf {written} AAAA", "started kube-scheduler 100", "now 200")

@@ -1,5 +1,5 @@
-# Prints the state of the first installed unit of $FR_UNITS (running, stopped, masked or failing) and whether it is
-# enabled, and then its log.
+# Prints the state of the first installed unit of $FR_UNITS (running, stopped, masked, restarting or failing) and
+# whether it is enabled, and then its log.
 show() { systemctl show -p "$1" "$unit" 2>/dev/null | cut -d= -f2-; }
 # A `unit` that is already set comes first.
 for unit in ${unit:-} $FR_UNITS ''; do
@@ -17,7 +17,8 @@ while [ "$n" -lt $((FR_SECONDS * 5)) ] && just_restarted; do sleep 0.2; n=$((n +
 case $(show LoadState)/$(show SubState) in
   */running) if [ "$(show MainPID)" = "$first" ]; then state=running; else state=failing; fi ;;
   masked/*) state=masked ;;
-  */failed* | */auto-restart*) state=failing ;;
+  */failed*) state=failing ;;
+  */auto-restart*) state=restarting ;;
   */start*) case $(show NRestarts) in '' | 0) state=stopped ;; *) state=failing ;; esac ;;
   *) state=stopped ;;
 esac
