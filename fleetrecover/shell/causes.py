@@ -13,6 +13,7 @@ from fleetrecover.shell import pods
 from fleetrecover.shell.base import Probe
 from fleetrecover.shell.evidence import MAX_CERTIFICATE, CertificateBytes, CertificateFiles
 from fleetrecover.shell.kubernetes import FIND_PROCESS
+from fleetrecover.shell.pod_scripts import NO_API_SERVER
 from fleetrecover.shell.syntax import join, load_node_script, sh
 from fleetrecover.systemd.unit import UnitSpec
 
@@ -39,8 +40,6 @@ _USERS = {
 KUBEADM_FILES = {KUBEADM_DIRECTORY + file: user for file, user in _USERS.items()}
 """kubeadm's certificates, each with the static pod to restart after its renewal. etcd reads its own for each connection."""
 
-_NO_API_SERVER = "Failed to initialize CSINode"
-"""A young kubelet exits with this if its API server fails. After systemd's restart, it starts static pods as before."""
 _LOG_LINES = 300
 """Enough to include the error above the usage text that an older kubelet prints."""
 _ERROR = re.compile(r"^[EF]\d{4} |^Error: |^panic: |^containerd: |^failed to |^unable to |level=(?:error|fatal)")
@@ -80,7 +79,7 @@ def read_launcher_state(units: Sequence[str], *, of_kubelet: bool = False) -> Pr
         if unit not in units:
             return None
         if state == "restarting":
-            state = "running" if _NO_API_SERVER in _find_last_unit_error("failing", log) else "failing"
+            state = "running" if log and NO_API_SERVER in log[-1] else "failing"
         return Launcher(unit, state, _find_last_unit_error(state, log), is_disabled=at_boot == "disabled")
 
     return Probe(Command("launcher", script, timeout=limits.PEEK + limits.JUST_STARTED), parse)

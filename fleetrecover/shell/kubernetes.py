@@ -12,7 +12,7 @@ from fleetrecover import bounds, limits
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Action, Probe
-from fleetrecover.shell.pod_scripts import DIRECTORIES, KUBELET_UNIT
+from fleetrecover.shell.pod_scripts import DIRECTORIES, KUBELET_UNIT, NO_API_SERVER
 from fleetrecover.shell.syntax import define_shell_function, flush_file, join, load_node_script, quote, sh
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
@@ -76,7 +76,7 @@ class Delayed:
 
 
 def _restart_delay_functions() -> Script:
-    functions = load_node_script("restart-delay.sh", FR_NEW_KUBELET=limits.NEW_KUBELET)
+    functions = load_node_script("restart-delay.sh", FR_NEW_KUBELET=limits.NEW_KUBELET, FR_NO_API_SERVER=NO_API_SERVER)
     return sh(t"{FIND_PROCESS}{_IS_RESTARTING}{DIRECTORIES.lstrip()}{KUBELET_UNIT}{functions}")
 
 

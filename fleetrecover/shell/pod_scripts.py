@@ -52,6 +52,8 @@ DETECT = load_node_script("pod-detect.sh", FR_SETTINGS=SETTINGS, FR_CRIO=CRIO, F
 """Sets `engine` to the kubelet's container runtime."""
 
 
+NO_API_SERVER = "Failed to initialize CSINode after retrying"
+"""The last line of a young kubelet whose API server fails. After systemd's restart, it starts static pods as before."""
 KUBELET_UNIT = load_node_script("kubelet.sh", FR_STAYS_UP=limits.KUBELET_STAYS_UP, FR_LOST=KUBELET_LOST)
 
 

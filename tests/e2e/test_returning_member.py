@@ -87,7 +87,8 @@ def test_a_member_that_stays_above_its_quota_does_not_end_the_run_with_0(fleet):
     keys = outgrow_quota_of_stopped_member(lab)
     stuck = tool.run("recover", "--yes", lab.name)
     print(stuck.err, stuck.out)
-    assert stuck.code == 21 and "No member takes writes" in " ".join(stuck.err.split())
+    assert stuck.code == 21 and "the database still has 4 MB" in " ".join(stuck.err.split())
+    fill_quota(lab)  # a fast replay ends before etcd sees the new size, and then only the next write raises the alarm
     assert tool.run("recover", "--yes", lab.name).code == 0
     client.put("/after", "1", "etcd3")
     assert_whole(lab, tool, keys)

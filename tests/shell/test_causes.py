@@ -2,8 +2,8 @@
 
 import pytest
 
-from fleetrecover.model import Result
-from fleetrecover.shell import causes
+from fleetrecover.model import Command, Result
+from fleetrecover.shell import causes, kubernetes
 from tests.shell.shells import program, run
 
 SYNC = 'E0102 03:04:05.6 7 pod_workers.go:1] "Error syncing pod, skipping" err="{}" pod="kube-system/etcd-node1"'
@@ -49,7 +49,7 @@ def test_a_unit_that_is_starting_again_after_an_exit_is_failing(tmp_path, substa
     assert parsed(probe, run(["sh"], probe.command, tools).stdout.decode()).state == state
 
 
-NO_API_SERVER = "F0109 21:30:02.1 7 csi_plugin.go:339] Failed to initialize CSINode after retrying: timed out waiting for the condition"
+NO_API_SERVER = "F0109 21:30:02.1 7 csi_plugin.go:413] Failed to initialize CSINode after retrying: timed out"
 SWAP = 'E0109 21:30:12.1 9 run.go:72] "command failed" err="running with swap on is not supported"'
 
 
@@ -59,8 +59,9 @@ SWAP = 'E0109 21:30:12.1 9 run.go:72] "command failed" err="running with swap on
         ("auto-restart", [NO_API_SERVER], "running"),
         ("failed", [NO_API_SERVER], "failing"),
         ("auto-restart", [NO_API_SERVER, SWAP], "failing"),
+        ("auto-restart", [NO_API_SERVER, "I0109 21:30:12.1 9 server.go:530] Kubelet version"], "failing"),
     ],
-    ids=["restarted", "given up", "a later error"],
+    ids=["restarted", "given up", "a later error", "a later start"],
 )
 def test_a_kubelet_that_only_missed_its_api_server_is_not_failing_while_systemd_restarts_it(
     tmp_path, substate, log, state
@@ -73,6 +74,20 @@ def test_a_kubelet_that_only_missed_its_api_server_is_not_failing_while_systemd_
     launcher = parsed(probe, run(["sh"], probe.command, tools).stdout.decode())
     assert launcher.state == state
     assert bool(launcher.error) is (state == "failing")
+
+
+@pytest.mark.parametrize(
+    ("substate", "line", "starter"),
+    [("auto-restart", NO_API_SERVER, "new-kubelet"), ("dead", NO_API_SERVER, ""), ("auto-restart", SWAP, "")],
+    ids=["restarted", "stopped", "another error"],
+)
+def test_such_a_kubelet_will_start_the_api_server(tmp_path, substate, line, starter):
+    (tmp_path / "log").write_text(line)
+    (tmp_path / "component.yaml").touch()
+    program(tmp_path, "systemctl", f'[ "$1" = show ] && echo SubState={substate}')
+    tools = program(tmp_path, "journalctl", f"cat {tmp_path}/log")
+    script = f"{kubernetes._restart_delay_functions()}manifests={tmp_path}\nnext_start_by component\n"
+    assert run(["sh"], Command("next-start", script), tools).stdout.decode().strip() == starter
 
 
 @pytest.mark.parametrize(("written", "outdated"), [(100, ()), (150, ("kube-scheduler",)), (999, ())])

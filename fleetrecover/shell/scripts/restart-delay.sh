@@ -6,9 +6,14 @@ next_start_by() {
   [ -z "$(host_process "$(printf %.15s "$1")")" ] || return 0
   if [ -f "$manifests/$1.yaml" ] && kubelet_runs; then
     if is_younger_than "$FR_NEW_KUBELET" "/proc/$(kubelet_pid)"; then echo new-kubelet; else echo kubelet; fi
+  elif [ -f "$manifests/$1.yaml" ] && has_kubelet_missed_api_server; then
+    echo new-kubelet
   elif is_restarting "$1"; then
     echo docker
   fi
+}
+has_kubelet_missed_api_server() {
+  systemctl show --property SubState kubelet 2>/dev/null | grep -q =auto-restart && last_kubelet_line | grep -qF "$FR_NO_API_SERVER"
 }
 list_delayed() {
   for component; do

@@ -181,7 +181,7 @@ manifests=${manifests%/}
 fenced_dir=$manifests.fleetrecover
 FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
-FR_NEW_KUBELET=60
+FR_NEW_KUBELET=60 FR_NO_API_SERVER='Failed to initialize CSINode after retrying'
 … restart-delay.sh
 list_delayed kube-apiserver kube-controller-manager kube-scheduler
 FR_STARTUP=300 FR_MANIFEST=/etc/kubernetes/manifests/kube-apiserver.yaml FR_RKE=/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml FR_KUBECONFIGS='/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml /etc/kubernetes/controller-manager.conf /etc/kubernetes/admin.conf' FR_LISTS='apis/coordination.k8s.io/v1/leases api/v1/configmaps apis/apps/v1/deployments' FR_SECONDS=10
@@ -204,7 +204,7 @@ manifests=${manifests%/}
 fenced_dir=$manifests.fleetrecover
 FR_STAYS_UP=2 FR_LOST=81
 … kubelet.sh
-FR_NEW_KUBELET=60
+FR_NEW_KUBELET=60 FR_NO_API_SERVER='Failed to initialize CSINode after retrying'
 … restart-delay.sh
 list_delayed kube-apiserver kube-controller-manager kube-scheduler
 
