@@ -7,6 +7,7 @@ import os
 import random
 import subprocess
 import tempfile
+from pathlib import Path
 
 import pytest
 
@@ -33,6 +34,9 @@ def killed_in_last_release(lab, point, *words):
         pytest.skip("this checkout lacks the commit of 0.12.0")
     with tempfile.TemporaryDirectory() as directory, pytest.MonkeyPatch.context() as patch:
         subprocess.run(["tar", "-x", "-C", directory], input=released.stdout, check=True)
+        # Its harness would open the lab, whose state file is of this version.
+        harness = Path(directory, "tests/harness/faulty.py")
+        harness.write_text(harness.read_text().replace("note_survivor(self.fault)", "pass"))
         patch.setattr(matrix, "ROOT", directory)
         killed(lab, point, *words)
 

@@ -116,7 +116,7 @@ def test_a_snapshot_is_restored(fleet: Fleet) -> None:
         before = {name: hashes(lab, name) for name in WALS}
         restored(tool, lab, "snap")
         everything_is_there(lab, tool, written)
-        undone = tool.run("undo", "--last", "--yes", lab.name)
+        undone = tool.run("undo", "--last", "--keep-revision", "--yes", lab.name)
         assert undone.code == 0, undone.err
         assert {name: hashes(lab, name) for name in WALS} == before
         for name in WALS:
