@@ -10,7 +10,7 @@ import sys
 def use_locale_encoding() -> None:
     """Make the standard streams use the encoding of a Chinese locale such as GBK. Python starts with UTF-8."""
     encoding = locale.getencoding().lower()
-    # English is readable in any locale, and there a path that is printed in a command must keep its bytes.
+    # Other locales keep UTF-8. English is readable there, and a path in a printed command keeps its bytes.
     follows_locale = encoding in ("gbk", "gb2312", "gb18030") and not os.environ.get("PYTHONIOENCODING")
     for stream in (sys.stdin, sys.stdout, sys.stderr):
         # `fab` runs several commands, and a stream that has been read cannot be configured again.
