@@ -5,7 +5,7 @@ They exist only in memory, and no `Command` holds one. Accounts lock after a few
 - a password that an account has not accepted yet is sent to one account at a time;
 - an account is never sent a password again that it has refused;
 - a password that has been refused, and accepted nowhere, is not sent to the other hosts;
-- a jump host's password is never sent to a node, nor a node's to a jump host that is no node itself.
+- only a node that is also a jump host is sent both the nodes' password and the jump host's.
 """
 
 import re
@@ -63,6 +63,7 @@ class Account:
     user: str
     server: str = ""
     label: str = ""
+    is_also_gateway: bool = field(default=False, compare=False)
 
     def __str__(self) -> str:
         return f"{self.user}@{self.server}" if self.server else self.user
@@ -175,8 +176,8 @@ class Credentials:
 
     def _list_candidate_secrets(self, account: Account) -> Iterator[str]:
         """Yield the secret that was given, then the passwords that the same user has elsewhere, the likeliest first."""
-        if (given := self._given.get(account.kind)) is not None:
-            yield given
+        kinds = (account.kind, SecretKind.GATEWAY) if account.is_also_gateway else (account.kind,)
+        yield from (self._given[kind] for kind in kinds if kind in self._given)
         own = [(other, record) for other, record in self._records.copy().items() if other.user == account.user]
         if account.kind is SecretKind.SUDO:  # it usually wants the login password of that host
             likely = [each for each in own if each[0].label == account.label]

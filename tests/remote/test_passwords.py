@@ -308,6 +308,26 @@ def test_a_node_that_is_the_jump_host_gets_the_nodes_password(connect, make_sshd
     assert failures(*servers) == 0
 
 
+@pytest.mark.parametrize(("login", "refused"), [(None, 0), (OTHER, 1)], ids=["alone", "beside the other nodes'"])
+def test_a_node_that_is_the_jump_host_also_gets_the_jump_hosts_password(connect, make_sshd, login, refused):
+    jump, server = make_sshd(*BY_PASSWORD, password=RIGHT), make_sshd(*BY_PASSWORD, password=login or RIGHT)
+    environment = {"FLEETRECOVER_GATEWAY_PASSWORD": RIGHT, "FLEETRECOVER_SSH_PASSWORD": login or ""}
+    gateway = f"{PASSWORD_USER}@127.0.0.1:{jump.port}"
+    with connect([jump, server], environment=environment, gateway=gateway) as (hosts, transport):
+        assert users(hosts[1:], transport) == [PASSWORD_USER]
+        assert users(hosts[:1], transport) == [PASSWORD_USER]
+    assert (failures(jump), failures(server)) == (refused, 0)
+
+
+def test_a_node_that_is_no_jump_host_does_not_get_the_jump_hosts_password(connect, make_sshd):
+    jump, server = make_sshd(*BY_PASSWORD, password=OTHER), make_sshd(*BY_PASSWORD, password=RIGHT)
+    environment, gateway = {"FLEETRECOVER_GATEWAY_PASSWORD": OTHER}, f"{PASSWORD_USER}@127.0.0.1:{jump.port}"
+    with connect([server], environment=environment, known=[jump, server], gateway=gateway) as (hosts, transport):
+        [error] = users(hosts, transport)
+    assert "FLEETRECOVER_SSH_PASSWORD" in error.hint
+    assert failures(jump, server) == 0
+
+
 # --- passphrases
 
 

@@ -195,7 +195,7 @@ class TargetResolver:
             except InputError:  # it is reported for that host, and must not keep the others from being reached
                 continue
             if _is_same_login(node, gateway):
-                return node.account
+                return replace(node.account, is_also_gateway=True)
         return None
 
     def _resolve_inventory_host(self, host: Host) -> Target:
