@@ -76,14 +76,14 @@ def move_snapshot(path: str, target: str, record: str, *, may_be_other_disk: boo
     )
 
 
-def copy_snapshot(path: str, target: str, size: int) -> Action:
-    """Copy a file of `size` bytes with its time, if FREE_PERCENT of the disk stay free. It leaves no partial copy."""
+def copy_snapshot(path: str, target: str, room: int, *, free_percent: int = FREE_PERCENT) -> Action:
+    """Copy a file with its time, if `room` bytes are free beyond that share of the disk. It leaves no partial copy."""
     directory = posixpath.dirname(target)
     partial = posixpath.join(directory, ".part")
     return _build_keep_action(
         target,
         t"rm -f {partial}",
-        t"need=$(($(stat -f -c '%b * %S' {directory}) / 1024 * {FREE_PERCENT} / 100 + {kib_with_margin(size)}))",
+        t"need=$(($(stat -f -c '%b * %S' {directory}) / 1024 * {free_percent} / 100 + {kib_with_margin(room)}))",
         *check_free_kib(directory, sh(t'"$need"'), sh(t'echo "$free KiB free, $need KiB needed" >&2; exit 1')),
         t"cp -p {path} {partial} || {{ rm -f {partial}; exit 1; }}",
         flush_file(partial),

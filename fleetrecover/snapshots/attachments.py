@@ -8,7 +8,6 @@ from fleetrecover.language import _
 from fleetrecover.model import Host, Transport
 from fleetrecover.snapshots.archive import Attachments, read_zip_attachments
 from fleetrecover.snapshots.copies import SnapshotCopy
-from fleetrecover.snapshots.definitions import KIND
 from fleetrecover.snapshots.node_file import open_node_file
 from fleetrecover.snapshots.store import HostStore
 from fleetrecover.survey.reader import NodeReader
@@ -24,16 +23,16 @@ def read_attachments_on_node(host: Host, transport: Transport, file: SnapshotCop
     return attached or Attachments(HostStore(host, transport, posixpath.dirname(file.path)).sidecar(file))
 
 
-def is_zip_of_snapshot_save(host: Host, transport: Transport, file: SnapshotCopy) -> bool:
-    """Return whether `snapshot save` wrote a file under this name, which it never does twice. Raises RemoteError.
+def read_comment_of_restorable_zip(host: Host, transport: Transport, file: SnapshotCopy) -> bytes | None:
+    """Return the comment of a zip that RKE or `snapshot save` wrote under this name, or else None. Raises RemoteError.
 
     A job may copy such a zip to a name of its own every night. The entry then still has the first name.
     """
     if not file.name.endswith(".zip"):
-        return False
+        return None
     try:
         with zipfile.ZipFile(open_node_file(NodeReader(host, transport), file.path, file.size)) as archive:
             entries = [posixpath.basename(entry) for entry in archive.namelist()]
-            return KIND.encode() in archive.comment and entries == [file.name.removesuffix(".zip")]
+            return archive.comment if file.name.removesuffix(".zip") in entries else None
     except zipfile.BadZipFile, NotImplementedError, OSError, ValueError:
-        return False
+        return None

@@ -1,8 +1,9 @@
 """Keep the snapshots with data that a run has given up, where the retention of RKE, Rancher or a cron job does not reach.
 
 Only our own retention reads the marks. Each marked snapshot of another maker therefore gets a place in the directory `kept`,
-without taking new space: a hard link if its name is never written again, or else the file moves there. If `kept` is on another
-file system, files are copied while there is room, and the rest get their place in a hidden folder of the snapshot directory.
+without taking new space: a hard link if its name is never written again, or else the file moves there. A zip that RKE's restore
+looks for by its name is copied while there is room. So is every file if `kept` is on another file system, and the rest then get
+their place in a hidden folder of the snapshot directory.
 """
 
 import itertools
@@ -24,13 +25,14 @@ from fleetrecover.language import _, pluralize
 from fleetrecover.model import Host, Transport
 from fleetrecover.next_steps import Advice
 from fleetrecover.planning.restore.inputs import are_members_unknown
+from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.shell import kept as commands
-from fleetrecover.shell.base import Action
 from fleetrecover.shell.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.shell.snapshots import SnapshotDirectory, SnapshotFile
-from fleetrecover.snapshots.attachments import is_zip_of_snapshot_save
+from fleetrecover.snapshots.attachments import read_comment_of_restorable_zip
 from fleetrecover.snapshots.copies import SnapshotCopy
+from fleetrecover.snapshots.definitions import KIND
 from fleetrecover.snapshots.names import format_kept_name, parse_exact_time, strip_kept_prefix
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
@@ -59,7 +61,9 @@ class _Ahead:
     name: str
     revision: int
     size: int
+    db_size: int
     is_written_once: bool
+    is_restorable_by_rke: bool
     is_inside: bool  # of the snapshot directory
 
     @property
@@ -77,7 +81,7 @@ class _Outcome:
 
 
 def describe_coming_moves(survey: Survey, transport: Transport, cache: ReadCache, given_up: GivenUp) -> tuple[str, ...]:
-    """Return the note for the plan of a run that will move snapshots. The run's ending names a host that cannot be read."""
+    """Return the note for the plan of a run that may move snapshots. The run's ending names a host that cannot be read."""
 
     def list_on_host(host: Host) -> list[str]:
         keeper = _HostKeeper(survey, transport, cache, host, given_up)
@@ -98,7 +102,7 @@ def describe_coming_moves(survey: Survey, transport: Transport, cache: ReadCache
     if not names:
         return ()
     note = _(
-        "snapshots with the data that is given up will move to {directory}, so that no job overwrites them: {names}. "
+        "to keep the data that is given up, these snapshots may move to {directory}, where no job overwrites them: {names}. "
         "An undo that brings their data back moves them back",
         directory=commands.kept_directory(survey.fleet.etcd.snapshots),
         names=_abbreviate(names),
@@ -178,12 +182,13 @@ class _HostKeeper:
         ahead = self.find_ahead(listed, lambda file, lost: (file.name, lost.low, lost.high) in marked)
         record = run_paths(self.survey.node(self.host.name), run).path_of(_RECORD)
         taken = {file.name for file in listed.files if file.is_kept}
+        highest = next((file for file in ahead if not file.is_written_once), None)
         outcomes = []
         for file in ahead:
             names = (format_kept_name(file.name, file.revision, number) for number in itertools.count(1))
             name = next(each for each in names if each not in taken)
             taken.add(name)
-            outcomes.append(self._keep(file, name, listed.real, record))
+            outcomes.append(self._keep(file, name, listed.real, record, is_highest=file is highest))
         return outcomes
 
     def find_ahead(
@@ -248,31 +253,37 @@ class _HostKeeper:
         """A symbolic link's target is judged by its own name, since that is the name which a job writes."""
         path = NodeReader(self.host, self.transport).read(commands.resolve_path(file.path))
         folder, own_name = posixpath.split(path)
-        target = replace(file, path=path, name=own_name)
         is_exact = parse_exact_time(own_name) is not None
+        target = replace(file, path=path, name=own_name)
+        comment = None if is_exact else read_comment_of_restorable_zip(self.host, self.transport, target)
         return _Ahead(
             path=path,
             name=own_name if folder == directory else file.name,
             revision=file.revision or 0,
             size=file.size,
-            is_written_once=is_exact or is_zip_of_snapshot_save(self.host, self.transport, target),
+            db_size=file.db_size,
+            is_written_once=is_exact or KIND.encode() in (comment or b""),  # `snapshot save` uses no name twice
+            is_restorable_by_rke=comment is not None,
             is_inside=posixpath.commonpath([path, directory]) == directory,
         )
 
-    def _keep(self, file: _Ahead, name: str, directory: str, record: str) -> _Outcome:
+    def _keep(self, file: _Ahead, name: str, directory: str, record: str, *, is_highest: bool) -> _Outcome:
         """Try each way to keep a file, until one works."""
         kept = posixpath.join(commands.kept_directory(self.survey.fleet.etcd.snapshots), name)
         hidden = posixpath.join(directory, commands.HIDDEN_FOLDER, name)
         copy = (kept, commands.copy_snapshot(file.path, kept, file.size))
-        ways: list[tuple[str, Action]]
+        # A job's `find -delete` reaches the hidden folder, so its highest revision is copied as long as etcd has room.
+        last_copy = commands.copy_snapshot(file.path, kept, file.size + file.db_size + JOIN_MARGIN, free_percent=0)
+        last_copies = [(kept, last_copy)] if is_highest else []
         if not file.is_inside:  # it belongs to whoever has put it there
-            ways = [copy]
+            ways = [copy, *last_copies]
         elif file.is_written_once:  # its maker's own restore needs it in place
             ways = [(kept, commands.link_snapshot(file.path, kept)), copy]
             ways.append((hidden, commands.link_snapshot(file.path, hidden)))
         else:
-            ways = [(kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True)), copy]
-            ways.append((hidden, commands.move_snapshot(file.path, hidden, record)))
+            move = (kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True))
+            ways = [copy, move] if file.is_restorable_by_rke else [move, copy]
+            ways += [*last_copies, (hidden, commands.move_snapshot(file.path, hidden, record))]
         problem = ""
         for target, action in ways:
             try:

@@ -46,7 +46,7 @@ def test_a_recovery_moves_the_snapshot_that_is_ahead_of_its_survivor_and_its_und
     destroy(lab, "etcd2", "etcd3")
     recovered = tool.run("recover", "--yes", lab.name)
     assert recovered.code == 0, recovered.err
-    assert f"will move to {KEPT}" in " ".join(recovered.err.split()), recovered.err
+    assert f"may move to {KEPT}" in " ".join(recovered.err.split()), recovered.err
     assert lab.shell("etcd2", f"ls {DIRECTORY}; ls {KEPT}").strip().endswith(f"-{ahead}")
     undone = tool.run("undo", "--last", "--keep-revision", "--yes", lab.name)
     assert undone.code == 0, undone.err
@@ -102,6 +102,24 @@ def test_a_tight_disk_gets_the_highest_revision_and_the_next_is_restored_from_th
         assert content(lab, "etcd1") == sunday
     finally:
         lab.shell("etcd1", f"umount {KEPT}")
+
+
+def test_a_jobs_highest_revision_outlives_its_find_delete_while_the_other_disk_is_nearly_full(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups {DIRECTORY}")
+    try:
+        for name in ("Sat.db", "Sun.db"):
+            save_as_a_job(lab, name)
+        sunday = content(lab, "etcd1")
+        destroy(lab)
+        size, free = map(int, lab.shell("etcd1", "df --output=size,avail -B1 /opt/rke | tail -n 1").split())
+        lab.shell("etcd1", f"fallocate -l {free - size * 13 // 100} /opt/rke/images")
+        restored(tool, lab, "Sat.db")
+        lab.shell("etcd1", f"find {DIRECTORY} -name '*.db' -delete")
+        restored(tool, lab, "Sun.db", "--replace-living")
+        assert content(lab, "etcd1") == sunday
+    finally:
+        lab.shell("etcd1", f"rm -f /opt/rke/images; umount {DIRECTORY}")
 
 
 def test_without_leases_a_compacting_etcds_latest_is_chosen_only_while_its_file_is_the_newer(fleet: Fleet) -> None:

@@ -163,9 +163,9 @@ def zip_of_save(entry, revision):
         ("2027-01-15T12:00:00Z_etcd", snapshot_at, True),
         ("before.zip", partial(zip_of_save, "before"), True),
         ("nightly.zip", partial(zip_of_save, "before"), False),
-        ("nightly.zip", lambda revision: rke_zip("nightly", snapshot_at(revision)), False),
+        ("nightly.zip", lambda revision: rke_zip("before", snapshot_at(revision)), False),
     ],
-    ids=["RKE's timer", "snapshot save", "a job's copy of that", "RKE, by a job's name"],
+    ids=["RKE's timer", "snapshot save", "a job's copy of that", "a job's copy of RKE's"],
 )
 def test_only_a_name_that_is_written_once_stays_in_place(cluster, name, pack, is_linked):
     _, *restored = take(cluster)
@@ -188,17 +188,19 @@ def test_a_symbolic_links_target_is_judged_by_its_own_name(cluster, target, is_l
     assert not kept_path(cluster).is_symlink()
 
 
-def limit_disk(cluster, monkeypatch, percent):
-    """Make `kept` another file system of 100 MiB, of which that much is free before any copy."""
+def limit_disk(cluster, monkeypatch, percent, *, mib=100, is_other=True):
+    """Give `kept` a file system of that size, of which that much is free before any copy."""
+    free = int(percent * mib * 1024 / 100)
     fakes = f"""stat() {{
   case $1$3 in
-    '-f%a %S') echo $(({int(percent * 1024)} - $(cat {TOP}/rke/fleetrecover/kept/* 2>/dev/null | wc -c) / 1024)) 1024 ;;
-    '-f%b * %S') echo '102400 * 1024' ;;
+    '-f%a %S') echo $(({free} - $(cat {TOP}/rke/fleetrecover/kept/* 2>/dev/null | wc -c) / 1024)) 1024 ;;
+    '-f%b * %S') echo '{mib * 1024} * 1024' ;;
     *) command stat "$@" ;;
   esac
 }}
-ln() {{ case $2 in */fleetrecover/kept/*) echo "Invalid cross-device link" >&2; return 1 ;; esac; command ln "$@"; }}
 """
+    if is_other:
+        fakes += """ln() { case $2 in */kept/*) echo "Invalid cross-device link" >&2; return 1 ;; esac; command ln "$@"; }\n"""
     run_script = cluster.run_script
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fakes + text, sent))
 
@@ -227,6 +229,34 @@ def test_another_file_system_gets_the_highest_revisions_and_the_rest_is_hidden(c
     assert {name: path.stat().st_nlink for name, path in hidden.items()} == {"Sun.db": 1, exact: 2}
     assert hidden["Sun.db"].name in cluster.type("list --no-loss")[1] and fetch(cluster, "Sun.db") == sunday
     assert undo(cluster) == [] and "Sun.db" in cluster.files()
+
+
+@pytest.mark.parametrize(("percent", "copied"), [(14, {"Mon.db"}), (1, set())], ids=["etcd has room", "it has none"])
+def test_the_highest_revision_of_a_job_leaves_its_directory_even_on_a_nearly_full_disk(
+    cluster, monkeypatch, percent, copied
+):
+    """The job's `find -delete` also reaches the hidden folder."""
+    _, *restored = take(cluster)
+    for form in ("Sun.db", "Mon.db", "%Y-%m-%dT%H:%M:%SZ_etcd"):
+        take(cluster, form)
+    limit_disk(cluster, monkeypatch, percent, mib=10_000)
+    assert "could not" not in cluster.restore(*restored)
+    assert cluster.kept_files() == copied
+    assert len(list(cluster.path_of("etcd1", HIDDEN_FOLDER).iterdir())) == 3 - len(copied)
+
+
+@pytest.mark.parametrize(("percent", "stays"), [(16, True), (14, False)])
+def test_a_zip_that_rke_can_restore_is_copied_if_there_is_room_and_else_moved(cluster, monkeypatch, percent, stays):
+    _, *restored = take(cluster)
+    saved = rke_zip("nightly", snapshot_at(restored[0] + 1))
+    cluster.store("etcd1", "nightly.zip", saved)
+    limit_disk(cluster, monkeypatch, percent, mib=10_000, is_other=False)
+    assert "nightly.zip" in planned_moves(cluster, restored[0])
+    assert "stays in" in cluster.restore(*restored)
+    assert ("nightly.zip" in cluster.files()) == stays
+    assert cluster.restore(*restored) == "", "it is kept once"
+    cluster.path_of("etcd1", "nightly.zip").write_bytes(b"the next save")
+    assert kept_path(cluster).read_bytes() == saved
 
 
 def test_a_copy_that_fails_leaves_no_part(cluster, monkeypatch):
