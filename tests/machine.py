@@ -1,7 +1,7 @@
 """What the tests take from this machine: a lab and real etcd where it has them, and nothing from the user's home.
 
 A test that cannot run here is skipped, and the last lines say how many and why. With REQUIRE_LAB=1 it fails instead.
-`python -m tests.machine` installs the packages that only slow tests need.
+`python -m tests.machine` installs the packages, and builds the versions of etcd, that only slow tests need.
 """
 
 import functools
@@ -15,7 +15,7 @@ from typing import NoReturn
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.lab import packages, system
+from fleetrecover.lab import gobuild, packages, system
 from fleetrecover.lab.install import block_service_starts
 from fleetrecover.remote.config import tokens
 
@@ -125,5 +125,15 @@ def install_slow_tier_packages() -> None:
         subprocess.run(["systemctl", "--quiet", "disable", "cron"], check=True)
 
 
+def build_etcd_versions() -> None:
+    """Build them before the tests start. Beside busy labs, a build takes longer than a test may."""
+    for version in gobuild.list_buildable_versions():
+        try:
+            packages.fetch_etcd_programs(version, print)
+        except gobuild.NoGo as error:
+            print(f"the tests of etcd {version} are skipped: {error.message}")
+
+
 if __name__ == "__main__":
     install_slow_tier_packages()
+    build_etcd_versions()
