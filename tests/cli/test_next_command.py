@@ -126,6 +126,21 @@ def test_a_snapshot_of_another_cluster_is_refused(tmp_path):
     assert "--other-cluster" in done.text
 
 
+@pytest.mark.parametrize(
+    ("line", "suggested"), [("recover", "snapshot restore nightly"), ("snapshot restore nightly", "")]
+)
+def test_a_restore_knows_whether_recover_has_gone_on_to_it(line, suggested, tmp_path):
+    """Only then does it hand hosts that RKE does not know over to RKE's own restore."""
+
+    def refuse(planner, *_):
+        command = planner.options.suggested_as
+        raise Refused(f"suggested as [{' '.join(command.arguments) if command else ''}]")
+
+    patch = (fleetrecover.flows.restore.observe.RestorePlanner, "_check_that_rke_knows_hosts", refuse)
+    done = type_on_terminal(only_a_snapshot(), line, {}, tmp_path, patches=[patch])
+    assert f"suggested as [{suggested}]" in flat(done)
+
+
 def test_a_cluster_that_serves_is_never_restored_over(tmp_path):
     survey = two_sides(1).survey
     survey = with_node_facts(survey, "n1", log=None, log_problem=Problem("corrupt", "the WAL is damaged"))

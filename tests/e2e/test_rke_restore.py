@@ -135,7 +135,8 @@ def test_hosts_that_have_moved_with_their_data_lose_no_write(cluster, internal):
     recovered = run_first(tool, refused.error, "--yes", lab.name)
     ending = next_of(recovered.out)
     assert recovered.code == 10 and "firewall" not in recovered.out + recovered.err, recovered
-    assert quoted(ending) == quoted(refused.error)[1:5], ending
+    steps, announced = (quoted(re.sub(r"-\d{8}-\d{6}", "-TIME", text)) for text in (ending, refused.error))
+    assert steps == announced[1:5], ending
     saved = tool.run(*shlex.split(quoted(ending)[0])[1:], cwd=desk)
     assert saved.code == 0 and quoted(saved.out + saved.err) == [], saved
     finish_with_rke(cluster, ending, client)

@@ -251,6 +251,7 @@ def restore(
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
     names, moment = build_recover_options(dead, None).dead, parse_moment_option(at, "--at")
+    continuation = settings.goes_on_from.ending.continuation if settings.goes_on_from else None
     with open_fleet() as (fleet, transport):
         wanted = RestoreOptions(
             snapshot=snapshot,
@@ -263,7 +264,7 @@ def restore(
             at=moment,
             accept_missing_keys=accept_missing_keys,
             bump=bump_revision or 0,
-            suggested_as=getattr(settings.goes_on_from, "next_command", None),
+            suggested_as=continuation.command if continuation else None,
         )
 
         def confirm(survey: Any, plan: Any) -> None:
