@@ -5,7 +5,7 @@ They exist only in memory, and no `Command` holds one. Accounts lock after a few
 - a password that an account has not accepted yet is sent to one account at a time;
 - an account is never sent a password again that it has refused;
 - a password that has been refused, and accepted nowhere, is not sent to the other hosts;
-- only a node that is also a jump host is sent both the nodes' password and the jump host's.
+- a jump host's password is sent to no node that is not a jump host, nor a node's to a jump host that is no node.
 """
 
 import re
@@ -183,7 +183,8 @@ class Credentials:
             likely = [each for each in own if each[0].label == account.label]
             likely += [each for each in own if each[0].kind is SecretKind.SUDO]
         else:
-            likely = [each for each in own if each[0].kind is account.kind]
+            of_gateway = self._given.get(SecretKind.GATEWAY)  # a node that is a jump host may have accepted it
+            likely = [each for each in own if each[0].kind is account.kind and each[1].accepted != of_gateway]
         yield from (record.accepted for __, record in likely if record.accepted is not None)
 
     def _is_discredited(self, kind: SecretKind, value: str) -> bool:

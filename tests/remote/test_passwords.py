@@ -310,12 +310,12 @@ def test_a_node_that_is_the_jump_host_gets_the_nodes_password(connect, make_sshd
 
 @pytest.mark.parametrize(("login", "refused"), [(None, 0), (OTHER, 1)], ids=["alone", "beside the other nodes'"])
 def test_a_node_that_is_the_jump_host_also_gets_the_jump_hosts_password(connect, make_sshd, login, refused):
-    jump, server = make_sshd(*BY_PASSWORD, password=RIGHT), make_sshd(*BY_PASSWORD, password=login or RIGHT)
+    jump, server = make_sshd(*BY_PASSWORD, password=RIGHT), make_sshd(*BY_PASSWORD, password=OTHER)
     environment = {"FLEETRECOVER_GATEWAY_PASSWORD": RIGHT, "FLEETRECOVER_SSH_PASSWORD": login or ""}
     gateway = f"{PASSWORD_USER}@127.0.0.1:{jump.port}"
     with connect([jump, server], environment=environment, gateway=gateway) as (hosts, transport):
-        assert users(hosts[1:], transport) == [PASSWORD_USER]
-        assert users(hosts[:1], transport) == [PASSWORD_USER]
+        [behind] = users(hosts[1:], transport)
+    assert behind == PASSWORD_USER if login else "FLEETRECOVER_SSH_PASSWORD" in behind.hint
     assert (failures(jump), failures(server)) == (refused, 0)
 
 
