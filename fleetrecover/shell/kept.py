@@ -57,16 +57,17 @@ def resolve_path(path: str) -> Probe[str]:
 
 
 def link_snapshot(path: str, target: str) -> Action:
-    """Give a file a second name. It fails if `target` is on another file system, or exists."""
-    return _build_keep_action(target, t"ln {path} {target}")
+    """Give a file a second name. It fails if `target` is on another file system."""
+    return _build_keep_action(path, target, t"ln {path} {target}")
 
 
 def move_snapshot(path: str, target: str, record: str, *, may_be_other_disk: bool = False) -> Action:
-    """Rename a file, and add that to the file `record`. It fails if `target` is on another file system, or exists."""
+    """Rename a file, and add that to the file `record`. It fails if `target` is on another file system."""
     # `mv` would copy the file to another file system. A link shows that it will not, also across bind mounts and subvolumes.
     link = posixpath.join(posixpath.dirname(target), ".link")
     same_disk = [t"rm -f {link}", t"ln {path} {link}", t"rm {link}"] if may_be_other_disk else []
     return _build_keep_action(
+        path,
         target,
         *same_disk,
         t"mkdir -p {posixpath.dirname(record)}",
@@ -76,14 +77,15 @@ def move_snapshot(path: str, target: str, record: str, *, may_be_other_disk: boo
     )
 
 
-def copy_snapshot(path: str, target: str, room: int, *, free_percent: int = FREE_PERCENT) -> Action:
-    """Copy a file with its time, if `room` bytes are free beyond that share of the disk. It leaves no partial copy."""
+def copy_snapshot(path: str, target: str, size: int, host: str) -> Action:
+    """Copy a file of `size` bytes with its time, if FREE_PERCENT of the disk stay free. It leaves no partial copy."""
     directory = posixpath.dirname(target)
-    partial = posixpath.join(directory, ".part")
+    partial = posixpath.join(directory, f".{host}.part")  # hosts may share the directory
     return _build_keep_action(
+        path,
         target,
         t"rm -f {partial}",
-        t"need=$(($(stat -f -c '%b * %S' {directory}) / 1024 * {free_percent} / 100 + {kib_with_margin(room)}))",
+        t"need=$(($(stat -f -c '%b * %S' {directory}) / 1024 * {FREE_PERCENT} / 100 + {kib_with_margin(size)}))",
         *check_free_kib(directory, sh(t'"$need"'), sh(t'echo "$free KiB free, $need KiB needed" >&2; exit 1')),
         t"cp -p {path} {partial} || {{ rm -f {partial}; exit 1; }}",
         flush_file(partial),
@@ -91,12 +93,13 @@ def copy_snapshot(path: str, target: str, room: int, *, free_percent: int = FREE
     )
 
 
-def _build_keep_action(target: str, *lines: Script | Template) -> Action:
+def _build_keep_action(path: str, target: str, *lines: Script | Template) -> Action:
+    """It fails if `target` exists, unless another host that shares the directory has just put the same file there."""
     directory = posixpath.dirname(target)
     script = sh_lines(
         t"umask 077",
         t"mkdir -p {directory}",
-        t'[ ! -e {target} ] || {{ echo "File exists" >&2; exit 1; }}',
+        t'[ ! -e {target} ] || {{ cmp -s {path} {target} && exit; echo "File exists" >&2; exit 1; }}',
         *lines,
         flush_file(directory),
         flush_file(posixpath.dirname(directory)),

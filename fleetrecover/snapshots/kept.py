@@ -25,7 +25,6 @@ from fleetrecover.language import _, pluralize
 from fleetrecover.model import Host, Transport
 from fleetrecover.next_steps import Advice
 from fleetrecover.planning.restore.inputs import are_members_unknown
-from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.shell import kept as commands
 from fleetrecover.shell.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
@@ -61,7 +60,6 @@ class _Ahead:
     name: str
     revision: int
     size: int
-    db_size: int
     is_written_once: bool
     is_restorable_by_rke: bool
     is_inside: bool  # of the snapshot directory
@@ -182,13 +180,12 @@ class _HostKeeper:
         ahead = self.find_ahead(listed, lambda file, lost: (file.name, lost.low, lost.high) in marked)
         record = run_paths(self.survey.node(self.host.name), run).path_of(_RECORD)
         taken = {file.name for file in listed.files if file.is_kept}
-        highest = next((file for file in ahead if not file.is_written_once), None)
         outcomes = []
         for file in ahead:
             names = (format_kept_name(file.name, file.revision, number) for number in itertools.count(1))
             name = next(each for each in names if each not in taken)
             taken.add(name)
-            outcomes.append(self._keep(file, name, listed.real, record, is_highest=file is highest))
+            outcomes.append(self._keep(file, name, listed.real, record))
         return outcomes
 
     def find_ahead(
@@ -261,29 +258,25 @@ class _HostKeeper:
             name=own_name if folder == directory else file.name,
             revision=file.revision or 0,
             size=file.size,
-            db_size=file.db_size,
             is_written_once=is_exact or KIND.encode() in (comment or b""),  # `snapshot save` uses no name twice
             is_restorable_by_rke=comment is not None,
             is_inside=posixpath.commonpath([path, directory]) == directory,
         )
 
-    def _keep(self, file: _Ahead, name: str, directory: str, record: str, *, is_highest: bool) -> _Outcome:
+    def _keep(self, file: _Ahead, name: str, directory: str, record: str) -> _Outcome:
         """Try each way to keep a file, until one works."""
         kept = posixpath.join(commands.kept_directory(self.survey.fleet.etcd.snapshots), name)
         hidden = posixpath.join(directory, commands.HIDDEN_FOLDER, name)
-        copy = (kept, commands.copy_snapshot(file.path, kept, file.size))
-        # A job's `find -delete` reaches the hidden folder, so its highest revision is copied as long as etcd has room.
-        last_copy = commands.copy_snapshot(file.path, kept, file.size + file.db_size + JOIN_MARGIN, free_percent=0)
-        last_copies = [(kept, last_copy)] if is_highest else []
+        copy = (kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name))
         if not file.is_inside:  # it belongs to whoever has put it there
-            ways = [copy, *last_copies]
+            ways = [copy]
         elif file.is_written_once:  # its maker's own restore needs it in place
             ways = [(kept, commands.link_snapshot(file.path, kept)), copy]
             ways.append((hidden, commands.link_snapshot(file.path, hidden)))
         else:
             move = (kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True))
             ways = [copy, move] if file.is_restorable_by_rke else [move, copy]
-            ways += [*last_copies, (hidden, commands.move_snapshot(file.path, hidden, record))]
+            ways.append((hidden, commands.move_snapshot(file.path, hidden, record)))
         problem = ""
         for target, action in ways:
             try:
@@ -308,6 +301,11 @@ def _describe_outcomes(node: str, outcomes: Sequence[_Outcome]) -> Iterator[str]
                 directory=directory,
                 names=names,
             )
+            if posixpath.basename(directory) == commands.HIDDEN_FOLDER:
+                yield _(
+                    "A job that cleans the snapshot directory with find also deletes in that folder. "
+                    "If you have such a job, copy those files to another disk."
+                )
         else:
             yield _(
                 "{node} has {snapshots} with data that the cluster has given up: {names}. That data could not be kept "

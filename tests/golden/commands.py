@@ -434,7 +434,7 @@ def _snapshots() -> Iterator[Made]:
     yield "heads", s.read_file_heads(["/a b", "/c"])
     yield "read_snapshot_marks", kept.read_snapshot_marks(WHERE)
     yield "link_snapshot", kept.link_snapshot("/s/a b", "/kept/a b")
-    yield "copy_snapshot", kept.copy_snapshot("/s/a b", "/kept/a b", 10**8)
+    yield "copy_snapshot", kept.copy_snapshot("/s/a b", "/kept/a b", 10**8, "n1")
     yield "move_snapshot", kept.move_snapshot("/s/a b", "/kept/a b", "/run/moved", may_be_other_disk=True)
     yield "move_snapshots_back", kept.move_snapshots_back("/run/moved", 812)
     yield "resolve_path", kept.resolve_path("/s/a b")

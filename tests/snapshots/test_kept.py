@@ -223,26 +223,13 @@ def test_another_file_system_gets_the_highest_revisions_and_the_rest_is_hidden(c
     _, _, taken = take(cluster, "Mon.db", value=bytes(1 << 20))
     os.utime(cluster.path_of("etcd1", "Sun.db"), (taken + 1,) * 2)
     limit_disk(cluster, monkeypatch, 17.5)
-    assert "could not" not in cluster.restore(*restored)
+    ending = cluster.restore(*restored)
+    assert "could not" not in ending and ending.count("also deletes in that folder") == 1
     assert cluster.kept_files() == {"Mon.db"} and {"Mon.db", exact} < cluster.files()
     hidden = {path.name.split("-", 2)[2]: path for path in cluster.path_of("etcd1", HIDDEN_FOLDER).iterdir()}
     assert {name: path.stat().st_nlink for name, path in hidden.items()} == {"Sun.db": 1, exact: 2}
     assert hidden["Sun.db"].name in cluster.type("list --no-loss")[1] and fetch(cluster, "Sun.db") == sunday
     assert undo(cluster) == [] and "Sun.db" in cluster.files()
-
-
-@pytest.mark.parametrize(("percent", "copied"), [(14, {"Mon.db"}), (1, set())], ids=["etcd has room", "it has none"])
-def test_the_highest_revision_of_a_job_leaves_its_directory_even_on_a_nearly_full_disk(
-    cluster, monkeypatch, percent, copied
-):
-    """The job's `find -delete` also reaches the hidden folder."""
-    _, *restored = take(cluster)
-    for form in ("Sun.db", "Mon.db", "%Y-%m-%dT%H:%M:%SZ_etcd"):
-        take(cluster, form)
-    limit_disk(cluster, monkeypatch, percent, mib=10_000)
-    assert "could not" not in cluster.restore(*restored)
-    assert cluster.kept_files() == copied
-    assert len(list(cluster.path_of("etcd1", HIDDEN_FOLDER).iterdir())) == 3 - len(copied)
 
 
 @pytest.mark.parametrize(("percent", "stays"), [(16, True), (14, False)])
@@ -257,6 +244,18 @@ def test_a_zip_that_rke_can_restore_is_copied_if_there_is_room_and_else_moved(cl
     assert cluster.restore(*restored) == "", "it is kept once"
     cluster.path_of("etcd1", "nightly.zip").write_bytes(b"the next save")
     assert kept_path(cluster).read_bytes() == saved
+
+
+@pytest.mark.parametrize(("other", "is_kept"), [('"$path"', True), ("/dev/null", False)], ids=["the same", "another"])
+def test_a_file_that_a_host_on_the_same_share_has_just_copied_stays_in_place(cluster, monkeypatch, other, is_kept):
+    _, *restored = take(cluster)
+    cluster.store("etcd1", "nightly.zip", rke_zip("nightly", snapshot_at(restored[0] + 1)))
+    copy = f'path={TOP}/rke/snapshots/nightly.zip; cp {other} "$2/revision-{restored[0] + 1}-nightly.zip"'
+    run_script = cluster.run_script
+    fault = f'mkdir() {{ command mkdir "$@"; case $2 in */kept) {copy} ;; esac; }}\n'
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
+    assert (HIDDEN_FOLDER not in cluster.restore(*restored)) == is_kept
+    assert ("nightly.zip" in cluster.files()) == is_kept
 
 
 def test_a_copy_that_fails_leaves_no_part(cluster, monkeypatch):
