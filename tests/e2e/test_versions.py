@@ -3,6 +3,7 @@
 import json
 import time
 from contextlib import closing
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -19,7 +20,7 @@ from fleetrecover.remote import open_transport
 from tests.e2e.builders import lead
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
-from tests.e2e.tool import Tool, restart_policy, tree_hash
+from tests.e2e.tool import Tool, inventory, restart_policy, tree_hash
 from tests.fakes.local import Quiet
 from tests.harness.fault_matrix import picture
 
@@ -152,7 +153,7 @@ def test_stale_learners_block_etcd_3_6_until_the_advice_is_followed(
     assert [each["code"] for each in checked.document["findings"] if each["code"].startswith("v2")] == ["v2-entries"]
 
 
-def test_a_ghost_member_from_a_manual_reset_crashes_3_6_and_the_advice_fixes_it(fleet: Fleet) -> None:
+def test_a_ghost_member_from_a_manual_reset_crashes_3_6_and_the_advice_fixes_it(fleet: Fleet, tmp_path) -> None:
     """`--force-new-cluster` by hand on 3.5.16 leaves who it removed in the database; 3.6.14 dies of his removal."""
     lab, tool = fleet(3, "3.5.16")
     name = beyond_its_commit(lab)
@@ -160,13 +161,17 @@ def test_a_ghost_member_from_a_manual_reset_crashes_3_6_and_the_advice_fixes_it(
     lab.shell(name, f"docker rename etcd etcd-old && {by_hand} --force-new-cluster")
     insist(lab, name, "put", "/after", "x")
     [ghost] = [each for each in findings(tool) if each["code"] == "ghost-member"]
+    assert ghost["advice"] is None, "no upgrade is advised while two hosts are down"
+    alone = SimpleNamespace(name=lab.name, directory=lab.directory, hosts=[lab.host(name)])
+    tool = Tool(inventory(alone, tmp_path, {}), tool.state)
+    [ghost] = [each for each in findings(tool) if each["code"] == "ghost-member"]
     assert "3.5.26" in ghost["advice"]
     lab.shell(name, "docker stop --time=30 etcd && cp -a /var/lib/etcd /var/lib/etcd.kept")
     lab.upgrade_etcd(name, "3.6.14")
     listed = json.loads(insist(lab, name, "member", "list", "-w", "json"))["members"]
     assert len(listed) > 1
-    alone = json.loads(insist(lab, name, "endpoint", "status", "-w", "json"))[0]["Status"]["header"]["member_id"]
-    gone = next(each["ID"] for each in listed if each["ID"] != alone)
+    own = json.loads(insist(lab, name, "endpoint", "status", "-w", "json"))[0]["Status"]["header"]["member_id"]
+    gone = next(each["ID"] for each in listed if each["ID"] != own)
     assert lab.etcdctl(name, "member", "remove", f"{gone:x}").returncode != 0
     assert "failed to delete member from store" in lab.shell(
         name, "docker logs etcd 2>&1 | grep -m 1 'failed to delete'"

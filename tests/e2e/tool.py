@@ -78,8 +78,11 @@ class Tool:
         return [sys.executable, "-m", "fleetrecover", *words]
 
     def run(self, *words: str, timeout: float = 300, cwd: Path = ROOT) -> Ran:
-        """Run it to its end."""
-        return Ran(*forked.run(words, self.environment, cwd, timeout))
+        """Run it to its end. A test that fails shows how each command with another exit code than 0 has ended."""
+        ran = Ran(*forked.run(words, self.environment, cwd, timeout))
+        if ran.code:
+            print(f"{' '.join(words)}: exit code {ran.code}\n{ran.err[-3000:]}\n{ran.out[-3000:]}")
+        return ran
 
     def run_anew(self, *words: str, timeout: float = 300) -> Ran:
         """Run it to its end as a person does: in a process that was just started."""
