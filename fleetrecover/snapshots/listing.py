@@ -129,6 +129,8 @@ def list_snapshots(
             store_of, hosts=hosts_by_name(fleet.hosts), transport=transport, progress=progress, bucket=bucket
         )
         files = _compare_with_rivals(make_catalogue(files, now=now).rows, stores)
+        with VerifiedSnapshots.of_cluster(fleet.cluster) as verified:
+            verified.add_looked_up_writes(files)
     return replace(make_catalogue(files, best, problems, now), cut=tuple(sorted(cut)))
 
 

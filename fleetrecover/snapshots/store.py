@@ -195,7 +195,7 @@ def look_up_writes(store: SnapshotStore, row: SnapshotRow, others: Sequence[Snap
         return row
     if isinstance(content, FormatError) or file.identity not in ("", content.identity):
         return row
-    recent = replace(content.recent, asked=(*file.recent.asked, *content.recent.asked))
+    recent = replace(content.recent, asked=tuple(dict.fromkeys((*file.recent.asked, *content.recent.asked))))
     return replace(row, files=(replace(with_content(file, content), recent=recent, notes=file.notes), *row.files[1:]))
 
 

@@ -9,14 +9,14 @@ import json
 import threading
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.language.stored import extract_templates, restore_messages
 from fleetrecover.records.journal import create_cluster_directory, state_directory
-from fleetrecover.snapshots.copies import SnapshotState
+from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.transfer import Content
 from fleetrecover.util.codec import Malformed, decode_json_value, encode_json_value
 from fleetrecover.util.files import read_bytes, write_private
@@ -74,6 +74,15 @@ class VerifiedSnapshots:
             with self._lock:
                 self._files[place, path] = IntactFile(place, path, version, content)
         return content
+
+    def add_looked_up_writes(self, files: Collection[SnapshotCopy]) -> None:
+        """Remember what these files have in the place of other snapshots' last writes."""
+        intact = [file for file in files if file.state is SnapshotState.WHOLE]
+        looked_up = {file.identity: file.recent for file in intact if file.recent.asked}
+        with self._lock:
+            for key, file in self._files.items():
+                if recent := looked_up.get(file.content.identity):
+                    self._files[key] = replace(file, content=replace(file.content, recent=recent))
 
     def forget_missing(self, place: str, paths: Collection[str]) -> None:
         """Drop the entries of a place whose files are not in its complete listing."""

@@ -13,7 +13,7 @@ from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.snapshots.verified import FILE_NAME, VerifiedSnapshots
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, survey
-from tests.snapshots.files import snapshot, zip_of
+from tests.snapshots.files import snapshot, uncompacted, zip_of
 
 FIXTURE = Path(__file__).parents[1] / "compat" / FILE_NAME
 
@@ -58,6 +58,19 @@ def test_a_listing_that_opens_fewer_files_forgets_none(desk, between):
     assert opened == 3 and {file.state for file in first.values()} == {SnapshotState.WHOLE}
     assert desk.list(**between)[1] == 0
     assert desk.list() == (first, 0)
+
+
+def test_the_latest_is_opened_again_only_for_a_write_that_was_not_looked_up_in_it(tmp_path, monkeypatch):
+    desk = Workstation(tmp_path, monkeypatch)
+    desk.write("a", uncompacted(3))
+    desk.write("c", uncompacted(9))
+    assert [desk.list(seeks_latest=True)[1] for _ in range(2)] == [3, 0]
+    desk.write("b", uncompacted(5))
+    assert [desk.list(seeks_latest=True)[1] for _ in range(2)] == [2, 0]
+    before = desk.list()[0]["c.zip"].recent.asked
+    desk.write("c", uncompacted(9, b"wiped"))
+    after = desk.list(seeks_latest=True)[0]["c.zip"].recent.asked
+    assert len(before) == len(after) == 2 and not set(before) & set(after)
 
 
 def test_a_file_whose_checksum_has_changed_is_read_again_every_time(desk):
