@@ -10,7 +10,7 @@ from fleetrecover.util.secrets import exempt_from_masking
 lazy from fleetrecover.model import Fleet, Host, Transport
 lazy from fleetrecover.remote.config.settings import TargetResolver
 lazy from fleetrecover.remote.connection import SshTransport
-lazy from fleetrecover.remote.credentials import Credentials
+lazy from fleetrecover.remote.credentials import Credentials, SecretKind
 lazy from fleetrecover.remote.etcd_login import LoginTransport, read_password
 lazy from fleetrecover.remote.fanout import fan_out, probe_hosts
 lazy from fleetrecover.remote.handover import start_early_connections
@@ -70,9 +70,10 @@ def open_transport(
 def _open_ssh_transport(
     fleet: Fleet, asked: Iterable[Host], credentials: Credentials, report: Report | None
 ) -> Transport:
+    settings = TargetResolver(fleet, has_gateway_password=credentials.is_given(SecretKind.GATEWAY))
     if fleet.ssh.client == "openssh":
-        return OpenSshTransport(fleet, report=report, credentials=credentials)
-    hosts, settings = tuple(asked), TargetResolver(fleet)
+        return OpenSshTransport(fleet, settings=settings, report=report, credentials=credentials)
+    hosts = tuple(asked)
     # The wait for a silent host runs while Paramiko is imported.
     with start_early_connections(hosts, settings.resolve_target):
         transport = SshTransport(fleet, settings=settings, report=report, credentials=credentials)

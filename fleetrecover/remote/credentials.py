@@ -5,7 +5,7 @@ They exist only in memory, and no `Command` holds one. Accounts lock after a few
 - a password that an account has not accepted yet is sent to one account at a time;
 - an account is never sent a password again that it has refused;
 - a password that has been refused, and accepted nowhere, is not sent to the other hosts;
-- a jump host's password is sent to no node that is not a jump host, nor a node's to a jump host that is no node.
+- a jump host's password is never sent to a node, nor a node's to a jump host that is no node itself.
 """
 
 import re
@@ -63,7 +63,6 @@ class Account:
     user: str
     server: str = ""
     label: str = ""
-    is_also_gateway: bool = field(default=False, compare=False)
 
     def __str__(self) -> str:
         return f"{self.user}@{self.server}" if self.server else self.user
@@ -176,15 +175,14 @@ class Credentials:
 
     def _list_candidate_secrets(self, account: Account) -> Iterator[str]:
         """Yield the secret that was given, then the passwords that the same user has elsewhere, the likeliest first."""
-        kinds = (account.kind, SecretKind.GATEWAY) if account.is_also_gateway else (account.kind,)
-        yield from (self._given[kind] for kind in kinds if kind in self._given)
+        if (given := self._given.get(account.kind)) is not None:
+            yield given
         own = [(other, record) for other, record in self._records.copy().items() if other.user == account.user]
         if account.kind is SecretKind.SUDO:  # it usually wants the login password of that host
             likely = [each for each in own if each[0].label == account.label]
             likely += [each for each in own if each[0].kind is SecretKind.SUDO]
         else:
-            of_gateway = self._given.get(SecretKind.GATEWAY)  # a node that is a jump host may have accepted it
-            likely = [each for each in own if each[0].kind is account.kind and each[1].accepted != of_gateway]
+            likely = [each for each in own if each[0].kind is account.kind]
         yield from (record.accepted for __, record in likely if record.accepted is not None)
 
     def _is_discredited(self, kind: SecretKind, value: str) -> bool:

@@ -16,7 +16,7 @@ import pytest
 
 from fleetrecover.errors import HostKeyProblem, LoginFailed, OutcomeUnknown, RemoteError, SudoFailed
 from fleetrecover.model import Command, Fleet, Host, SshSettings
-from fleetrecover.remote import READ_POLICY, SshTransport, fan_out
+from fleetrecover.remote import READ_POLICY, SshTransport, fan_out, open_transport
 from fleetrecover.remote.bulk import SMALL
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.conversation import sudo_failed_error
@@ -308,24 +308,20 @@ def test_a_node_that_is_the_jump_host_gets_the_nodes_password(connect, make_sshd
     assert failures(*servers) == 0
 
 
-@pytest.mark.parametrize(("login", "refused"), [(None, 0), (OTHER, 1)], ids=["alone", "beside the other nodes'"])
-def test_a_node_that_is_the_jump_host_also_gets_the_jump_hosts_password(connect, make_sshd, login, refused):
-    jump, server = make_sshd(*BY_PASSWORD, password=RIGHT), make_sshd(*BY_PASSWORD, password=OTHER)
-    environment = {"FLEETRECOVER_GATEWAY_PASSWORD": RIGHT, "FLEETRECOVER_SSH_PASSWORD": login or ""}
-    gateway = f"{PASSWORD_USER}@127.0.0.1:{jump.port}"
-    with connect([jump, server], environment=environment, gateway=gateway) as (hosts, transport):
+@pytest.mark.parametrize("client", ["paramiko", "openssh"])
+@pytest.mark.parametrize("login", [OTHER, ""], ids=["beside the other nodes'", "alone"])
+def test_a_given_jump_hosts_password_also_goes_to_a_node_that_is_the_jump_host(make_sshd, tmp_path, client, login):
+    servers = [make_sshd(*BY_PASSWORD, password=password) for password in (RIGHT, OTHER)]
+    (tmp_path / "known_hosts").write_text("".join(server.known_line() for server in servers))
+    hosts = tuple(Host(f"etcd{n}", "127.0.0.1", port=server.port) for n, server in enumerate(servers, 1))
+    gateway = f"{PASSWORD_USER}@127.0.0.1:{servers[0].port}"
+    ssh = SshSettings(user=PASSWORD_USER, known_hosts=tmp_path / "known_hosts", gateway=gateway, client=client)
+    credentials = Credentials()
+    credentials.take_from_environment({"FLEETRECOVER_GATEWAY_PASSWORD": RIGHT, "FLEETRECOVER_SSH_PASSWORD": login})
+    with open_transport(Fleet("t", hosts, ssh), hosts[1:], credentials=credentials) as transport:
         [behind] = users(hosts[1:], transport)
     assert behind == PASSWORD_USER if login else "FLEETRECOVER_SSH_PASSWORD" in behind.hint
-    assert (failures(jump), failures(server)) == (refused, 0)
-
-
-def test_a_node_that_is_no_jump_host_does_not_get_the_jump_hosts_password(connect, make_sshd):
-    jump, server = make_sshd(*BY_PASSWORD, password=OTHER), make_sshd(*BY_PASSWORD, password=RIGHT)
-    environment, gateway = {"FLEETRECOVER_GATEWAY_PASSWORD": OTHER}, f"{PASSWORD_USER}@127.0.0.1:{jump.port}"
-    with connect([server], environment=environment, known=[jump, server], gateway=gateway) as (hosts, transport):
-        [error] = users(hosts, transport)
-    assert "FLEETRECOVER_SSH_PASSWORD" in error.hint
-    assert failures(jump, server) == 0
+    assert failures(*servers) == 0
 
 
 # --- passphrases

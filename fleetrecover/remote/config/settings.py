@@ -163,12 +163,13 @@ class TargetResolver:
     """Resolves inventory hosts to targets. Thread-safe: each destination is resolved once, several in parallel.
 
     `config` is the one ssh configuration to read ("none": not any); None: the user's and the system's. `client` is the
-    ssh(1) to ask, "" if there is none.
+    ssh(1) to ask, "" if there is none. With `has_gateway_password`, no jump host uses a node's account.
     """
 
     fleet: Fleet
     config: str | None = field(default_factory=find_configured_ssh_config)
     client: str = field(default_factory=find_ssh_client)
+    has_gateway_password: bool = False
     _targets: Once[Host, Target] = field(default_factory=Once, init=False, repr=False)
     _configured: Once[Host, Target] = field(default_factory=Once, init=False, repr=False)
     _answers: Once[Query, Resolved] = field(default_factory=Once, init=False, repr=False)
@@ -183,7 +184,7 @@ class TargetResolver:
 
     def _with_node_accounts(self, target: Target) -> Target:
         """Give each of a target's jump hosts that is a node of the inventory that node's account, and so its password."""
-        if target.gateway is None:
+        if target.gateway is None or self.has_gateway_password:
             return target
         gateway = self._with_node_accounts(target.gateway)
         return replace(target, gateway=replace(gateway, node_account=self._find_node_account(gateway)))
@@ -195,7 +196,7 @@ class TargetResolver:
             except InputError:  # it is reported for that host, and must not keep the others from being reached
                 continue
             if _is_same_login(node, gateway):
-                return replace(node.account, is_also_gateway=True)
+                return node.account
         return None
 
     def _resolve_inventory_host(self, host: Host) -> Target:
