@@ -15,7 +15,7 @@ def test_an_api_server_at_a_lost_address_is_the_cause_of_a_recoverys_exit_code(n
     """The outage is an alarm, because the mock kubelet would start a stopped etcd at once."""
     lab, __ = newcomer(1, "3.5.16", runtime="static-pod")
     tool, lost = Tool(lab.inventory, tmp_path / "state"), moved(lab.state.hosts[0]).address
-    lab.write("etcd1", MANIFEST, f"- --advertise-address={lost}\n".encode())
+    lab.write("etcd1", MANIFEST, f"- --advertise-address={lost}\nlivenessProbe:\n  host: {lost}\n".encode())
     lab.write("etcd1", KUBECONFIG, f"server: https://{lost}:6443\n".encode())
     etcd = lab.client().connect("etcd1")
     member = etcd.request("POST", "/v3/maintenance/status", {})["header"]["member_id"]
