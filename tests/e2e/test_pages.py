@@ -216,7 +216,7 @@ ELSEWHERE = {
     "snapshot restore before-upgrade --replace-living",
 }
 
-MENTIONED = {"clean", "init", "recover --dead", "survey", "undelete", "undo"}
+MENTIONED = {"clean", "init", "recover --dead", "step", "survey", "undelete", "undo"}
 """Commands that a sentence names without their arguments. The pages also have a complete line for each."""
 
 
@@ -309,6 +309,7 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     typed("recover --method reseed", more=("--dry-run",))
     typed("recover --method reset", more=yes)
     lab.wipe("etcd2")
+    typed("step fence", more=yes)
     typed("recover", more=yes)
     typed("clean --finished --accept-loss 9,unknown", more=("--dry-run",))
     # 20 if the undone run's backup has more elections than the cluster: clean then asks for --accept-loss
