@@ -26,12 +26,12 @@ def killed(lab: Lab, point: Point, *words: str) -> None:
     assert code == -9, said
 
 
-def killed_in_last_release(lab, point, *words):
-    """The same with 0.12.0, which is taken from the repository."""
-    archive = ["git", "-C", matrix.ROOT, "archive", "253c7560", "fleetrecover", "tests"]
+def killed_in_release(lab, point, *words, commit="253c7560"):
+    """The same with a release that is taken from the repository, by default 0.12.0."""
+    archive = ["git", "-C", matrix.ROOT, "archive", commit, "fleetrecover", "tests"]
     released = subprocess.run(archive, capture_output=True, check=False)
     if released.returncode:
-        pytest.skip("this checkout lacks the commit of 0.12.0")
+        pytest.skip(f"this checkout lacks the commit {commit}")
     with tempfile.TemporaryDirectory() as directory, pytest.MonkeyPatch.context() as patch:
         subprocess.run(["tar", "-x", "-C", directory], input=released.stdout, check=True)
         # Its harness would open the lab, whose state file is of this version.

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.e2e.faults import killed_in_last_release
+from tests.e2e.faults import killed_in_release
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import lose_two
 from tests.e2e.snapshots import saved
@@ -17,7 +17,7 @@ RESTORE = ("snapshot", "restore", "before", "--replace-living")
 
 
 def begin(lab, point, *words):
-    killed_in_last_release(lab, point, *words)
+    killed_in_release(lab, point, *words)
     manifest = lab.shell("etcd1", "cat /var/lib/etcd.fleetrecover/*/run.json")
     assert json.loads(manifest)["tool"] == "fleetrecover 0.12.0"
 

@@ -1,12 +1,11 @@
 """Whatever fails while a snapshot is restored, the same command finishes, or `undo` brings all back."""
 
 import json
-import subprocess
 from dataclasses import replace
 
 import pytest
 
-from tests.e2e.faults import killed, some_cells
+from tests.e2e.faults import killed_in_release, some_cells
 from tests.harness import fault_matrix as matrix
 from tests.harness.faulty import Fault, Point
 
@@ -41,17 +40,10 @@ def test_a_restore_is_finished_after_a_fault_while_the_nodes_pass_the_snapshot_o
 @pytest.mark.parametrize(
     ("step", "command"), [("SendSnapshot", "snapshot-receive"), ("AdoptRestored", "adopt-restored")]
 )
-def test_a_restore_that_0_8_0_began_is_resumed(fleet, tmp_path, monkeypatch, step, command) -> None:
-    archive = ["git", "-C", matrix.ROOT, "archive", "88a64d3d", "fleetrecover", "tests"]
-    released = subprocess.run(archive, capture_output=True, check=False)
-    if released.returncode:
-        pytest.skip("this checkout lacks the commit of 0.8.0")
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=released.stdout, check=True)
+def test_a_restore_that_0_8_0_began_is_resumed(fleet, step, command) -> None:
     lab, _ = fleet(3)
     saved, words = stop_with_one_large_snapshot(lab), matrix.JOBS["restore"].words
-    with monkeypatch.context() as patch:
-        patch.setattr(matrix, "ROOT", tmp_path)
-        killed(lab, Point(step, matrix.SURVIVOR, command), *words)
+    killed_in_release(lab, Point(step, matrix.SURVIVOR, command), *words, commit="88a64d3d")
 
     code, said = matrix.run(lab, Fault(lab.name), *words, "--yes", lab.name)
 
