@@ -46,7 +46,7 @@ def print_startup_line(words: list[str]) -> bool:
 
 
 def main() -> None:
-    use_locale_encoding()
+    use_locale_encoding(detect_language(sys.argv[1:], os.environ))
     greeted = print_startup_line(sys.argv[1:])
     tune_garbage_collector()
     program(greeted=greeted)

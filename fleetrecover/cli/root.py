@@ -187,9 +187,10 @@ def build_click_group() -> Any:
 def run_command_line(argv: Sequence[str]) -> int:
     """Run one command line, and return the exit code."""
     install_signal_handlers()
-    use_locale_encoding()
     words = hoist_global_options(argv)
-    set_language(detect_language(words, os.environ))
+    language = detect_language(words, os.environ)
+    use_locale_encoding(language)
+    set_language(language)
     if current_translator() is not None:
         install_help_formatter()
     settings.invoke = _invoke_typer_app

@@ -6,12 +6,14 @@ import locale
 import os
 import sys
 
+_CHINESE = ("gbk", "gb2312", "gb18030")
 
-def use_locale_encoding() -> None:
-    """Make the standard streams use the encoding of a Chinese locale such as GBK. Python starts with UTF-8."""
+
+def use_locale_encoding(language: str) -> None:
+    """Give Chinese screens the encoding of a locale such as GBK. Python starts with UTF-8."""
     encoding = locale.getencoding().lower()
-    # Other locales keep UTF-8. English is readable there, and a path in a printed command keeps its bytes.
-    follows_locale = encoding in ("gbk", "gb2312", "gb18030") and not os.environ.get("PYTHONIOENCODING")
+    # English screens keep UTF-8. They are readable anyway, and a path in a printed command keeps its bytes.
+    follows_locale = language == "zh" and encoding in _CHINESE and not os.environ.get("PYTHONIOENCODING")
     for stream in (sys.stdin, sys.stdout, sys.stderr):
         # `fab` runs several commands, and a stream that has been read cannot be configured again.
         if follows_locale and isinstance(stream, io.TextIOWrapper) and codecs.lookup(stream.encoding).name != encoding:

@@ -1,4 +1,4 @@
-"""Screens have the encoding of a Chinese locale such as GBK, and documents are valid UTF-8 in every locale."""
+"""Chinese screens have the encoding of a locale such as GBK, and documents are valid UTF-8 in every locale."""
 
 import io
 import json
@@ -69,8 +69,9 @@ def test_json_and_toml_stay_valid_in_a_locale_that_is_not_utf_8(program, tmp_pat
     assert "é生产😀" in str(json.loads(refused.stdout.decode()))
 
 
-def test_a_printed_path_keeps_its_bytes_in_a_western_locale(program):
-    assert "zürich.toml".encode() in program(LATIN, "hosts", "--inventory", "zürich.toml").stderr
+@pytest.mark.parametrize(("variables", "name"), [(LATIN, "zürich.toml"), (GBK, "生产.toml")])
+def test_a_printed_path_keeps_its_bytes_on_an_english_screen(program, variables, name):
+    assert name.encode() in program(variables, "hosts", "--lang", "en", "--inventory", name).stderr
 
 
 def test_run_config_prints_the_nodes_bytes_on_a_gbk_terminal(monkeypatch):
