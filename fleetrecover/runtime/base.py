@@ -364,6 +364,11 @@ class Instances(Protocol):
         """Whether the operator has given an etcd user and password."""
         ...
 
+    @property
+    def stretch(self) -> float:
+        """The factor of etcdctl's timeouts."""
+        ...
+
     def exec(
         self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str], *, stdin: bool = False
     ) -> tuple[str, ...]:

@@ -10,7 +10,6 @@ import re
 from base64 import b64decode
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from typing import Protocol
 
 from fleetrecover import limits
@@ -139,6 +138,11 @@ class Executor(Protocol):
         """Whether the operator has given an etcd user and password."""
         ...
 
+    @property
+    def stretch(self) -> float:
+        """The factor of etcdctl's timeouts."""
+        ...
+
     def exec(
         self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str], *, stdin: bool = False
     ) -> tuple[str, ...]:
@@ -188,14 +192,13 @@ class Etcdctl:
     ) -> tuple[str, ...]:
         # The login is inherited by name. An ETCDCTL_PASSWORD of the container's own would override its password.
         login = [("ETCDCTL_USER", None), ("ETCDCTL_PASSWORD", "")] if self.logs_in else []
-        run = partial(self.via.exec, stdin=True) if self.stdin else self.via.exec  # earlier executors lack `stdin`
-        return run(self.container, [*self.environment, *login], self._build_etcdctl_argv(words, timeout, json=json))
+        argv = self._build_etcdctl_argv(words, timeout, json=json)
+        return self.via.exec(self.container, [*self.environment, *login], argv, stdin=self.stdin)
 
     def _build_etcdctl_argv(self, words: Sequence[str], timeout: float, *, json: bool) -> tuple[str, ...]:
         output = ("-w", "json") if json else ()
         dial = limits.ETCD_LOGIN if self.logs_in else min(limits.DIAL, timeout)  # etcdctl logs in as part of dialling
-        stretch = getattr(self.via, "stretch", 1)  # earlier executors have none
-        if stretch > 1:
+        if (stretch := self.via.stretch) > 1:
             dial, timeout = round(dial * stretch, 1), round(timeout * stretch, 1)
         return ("etcdctl", f"--dial-timeout={dial}s", f"--command-timeout={timeout}s", *words, *output)
 

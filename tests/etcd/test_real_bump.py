@@ -35,8 +35,9 @@ FAST = ("--heartbeat-interval=50", "--election-timeout=500")
 class Local:
     version: str
     has_login: bool = False
+    stretch: float = 1.0
 
-    def exec(self, _name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(self, _name, environment, words, *, stdin=False):
         given = (f"{key}={value}" for key, value in environment if value)
         return ("env", *given, str(binaries.find(self.version, words[0])), *words[1:])
 

@@ -27,8 +27,9 @@ class OnThisMachine:
     """Runs etcdctl directly."""
 
     has_login = False
+    stretch = 1.0
 
-    def exec(self, _name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(self, _name, environment, words, *, stdin=False):
         given = (f"{key}={value}" for key, value in environment if value)
         return ("env", *given, str(binaries.find(VERSION, words[0])), *words[1:])
 

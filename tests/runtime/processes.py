@@ -129,7 +129,7 @@ class Processes(ContainerDefinitions):
     def logs(self, name: str, lines: int) -> Probe[str]:
         return Probe(_ask("logs", _in(name), f'tail -n {lines} "$d/log" || true'), lambda r: r.text)
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(self, name, environment, words, *, stdin=False):
         find = f'for d in {ROOT}/*; do [ "$(cat "$d/id")" != "$0" ] && [ "${{d##*/}}" != "$0" ] || break; done; '
         given = tuple(f"{key}={value}" for key, value in environment)
         return ("sh", "-c", find + 'exec nsenter -n -m -t "$(cat "$d/pid")" env "$@"', name, *given, *words)

@@ -18,7 +18,9 @@ from fleetrecover.shell.history import build_txn_command
     ],
 )
 def test_a_failed_transaction_names_its_cause_and_never_a_value(said, shown):
-    failing = SimpleNamespace(has_login=False, exec=lambda *_, **__: ("sh", "-c", 'echo "$0" >&2; exit 1', said))
+    failing = SimpleNamespace(
+        has_login=False, stretch=1, exec=lambda *_, **__: ("sh", "-c", 'echo "$0" >&2; exit 1', said)
+    )
     script = build_txn_command(Etcdctl(failing, "etcd", "https://127.0.0.1:2379"), "read-keys").script
     done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr.strip()) == (1, shown)
