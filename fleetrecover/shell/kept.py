@@ -11,7 +11,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Command, Result, Script
 from fleetrecover.shell.base import Action, Probe, action_with_default_umask
 from fleetrecover.shell.schedule import LostRevisions, SchedulePaths
-from fleetrecover.shell.space import check_free_kib, kib_with_margin
+from fleetrecover.shell.space import FREE_KIB, check_free_kib, kib_with_margin
 from fleetrecover.shell.syntax import define_shell_function, flush_file, join, load_node_script, sh, sh_lines
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
@@ -19,6 +19,7 @@ HIDDEN_FOLDER = ".fleetrecover-kept"
 """In the snapshot directory. It has the kept snapshots that did not fit on the other file system of `kept_directory`."""
 FREE_PERCENT = 15
 """The share of a disk that a copy leaves free. Below it, a kubelet may evict pods."""
+_SHARE = sh(t"reserve=$((disk * {FREE_PERCENT} / 100))")
 # A directory that does not exist yet will be created on the file system of its nearest parent.
 _NEAREST = define_shell_function("nearest", t'near=$1\nwhile [ ! -d "$near" ]; do near=$(dirname "$near"); done')
 
@@ -77,15 +78,30 @@ def move_snapshot(path: str, target: str, record: str, *, may_be_other_disk: boo
     )
 
 
-def copy_snapshot(path: str, target: str, size: int, host: str) -> Action:
-    """Copy a file of `size` bytes with its time, if FREE_PERCENT of the disk stay free. It leaves no partial copy."""
+def reserve_room_for_etcd(data: str, wal: str, *, beside_etcd: int, elsewhere: int, spares_pods: bool) -> Script:
+    """Return a `reserve` for `copy_snapshot` that may be below FREE_PERCENT. The sizes are in bytes."""
+    script = load_node_script(
+        "snapshot-reserve.sh",
+        data=data,
+        wal=wal,
+        beside_etcd=beside_etcd // 1024,
+        elsewhere=elsewhere // 1024,
+        spares_pods="yes" if spares_pods else "",
+    )
+    return sh(t"{FREE_KIB}{script}")
+
+
+def copy_snapshot(path: str, target: str, size: int, host: str, reserve: Script = _SHARE) -> Action:
+    """Copy a file of `size` bytes with its time, if `reserve` stays free. It leaves no partial copy."""
     directory = posixpath.dirname(target)
     partial = posixpath.join(directory, f".{host}.part")  # hosts may share the directory
     return _build_keep_action(
         path,
         target,
         t"rm -f {partial}",
-        t"need=$(($(stat -f -c '%b * %S' {directory}) / 1024 * {FREE_PERCENT} / 100 + {kib_with_margin(size)}))",
+        t"kept={directory} disk=$(($(stat -f -c '%b * %S' {directory}) / 1024))",
+        reserve,
+        t"need=$((reserve + {kib_with_margin(size)}))",
         *check_free_kib(directory, sh(t'"$need"'), sh(t'echo "$free KiB free, $need KiB needed" >&2; exit 1')),
         t"cp -p {path} {partial} || {{ rm -f {partial}; exit 1; }}",
         flush_file(partial),

@@ -3,7 +3,8 @@
 Only our own retention reads the marks. Each marked snapshot of another maker therefore gets a place in the directory `kept`,
 without taking new space: a hard link if its name is never written again, or else the file moves there. A zip that RKE's restore
 looks for by its name is copied while there is room. So is every file if `kept` is on another file system, and the rest then get
-their place in a hidden folder of the snapshot directory.
+their place in a hidden folder of the snapshot directory. A job's `find -delete` reaches that folder, so a file without a time of
+day in its name is copied as long as etcd and the pods have room.
 """
 
 import itertools
@@ -22,9 +23,10 @@ from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.recent_writes import read_recent_writes
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, pluralize
-from fleetrecover.model import Host, Transport
+from fleetrecover.model import Host, Script, Transport
 from fleetrecover.next_steps import Advice
 from fleetrecover.planning.restore.inputs import are_members_unknown
+from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.shell import kept as commands
 from fleetrecover.shell.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
@@ -32,7 +34,7 @@ from fleetrecover.shell.snapshots import SnapshotDirectory, SnapshotFile
 from fleetrecover.snapshots.attachments import read_comment_of_restorable_zip
 from fleetrecover.snapshots.copies import SnapshotCopy
 from fleetrecover.snapshots.definitions import KIND
-from fleetrecover.snapshots.names import format_kept_name, parse_exact_time, strip_kept_prefix
+from fleetrecover.snapshots.names import format_kept_name, has_time_of_day, parse_exact_time, strip_kept_prefix
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
 from fleetrecover.survey.cache import ReadCache
@@ -60,6 +62,7 @@ class _Ahead:
     name: str
     revision: int
     size: int
+    db_size: int
     is_written_once: bool
     is_restorable_by_rke: bool
     is_inside: bool  # of the snapshot directory
@@ -180,12 +183,13 @@ class _HostKeeper:
         ahead = self.find_ahead(listed, lambda file, lost: (file.name, lost.low, lost.high) in marked)
         record = run_paths(self.survey.node(self.host.name), run).path_of(_RECORD)
         taken = {file.name for file in listed.files if file.is_kept}
+        highest = next((file for file in ahead if not has_time_of_day(file.name)), None)
         outcomes = []
         for file in ahead:
             names = (format_kept_name(file.name, file.revision, number) for number in itertools.count(1))
             name = next(each for each in names if each not in taken)
             taken.add(name)
-            outcomes.append(self._keep(file, name, listed.real, record))
+            outcomes.append(self._keep(file, name, listed.real, record, is_highest=file is highest))
         return outcomes
 
     def find_ahead(
@@ -258,25 +262,30 @@ class _HostKeeper:
             name=own_name if folder == directory else file.name,
             revision=file.revision or 0,
             size=file.size,
+            db_size=file.db_size,
             is_written_once=is_exact or KIND.encode() in (comment or b""),  # `snapshot save` uses no name twice
             is_restorable_by_rke=comment is not None,
             is_inside=posixpath.commonpath([path, directory]) == directory,
         )
 
-    def _keep(self, file: _Ahead, name: str, directory: str, record: str) -> _Outcome:
+    def _keep(self, file: _Ahead, name: str, directory: str, record: str, *, is_highest: bool) -> _Outcome:
         """Try each way to keep a file, until one works."""
         kept = posixpath.join(commands.kept_directory(self.survey.fleet.etcd.snapshots), name)
         hidden = posixpath.join(directory, commands.HIDDEN_FOLDER, name)
         copy = (kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name))
+        link = (kept, commands.link_snapshot(file.path, kept))
+        tight_copies = []
+        if not has_time_of_day(file.name):
+            reserve = self._reserve_room(file, spares_pods=not is_highest)  # the most data is worth an eviction
+            tight_copies = [(kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name, reserve))]
         if not file.is_inside:  # it belongs to whoever has put it there
-            ways = [copy]
+            ways = [copy, *(tight_copies or [link])]
         elif file.is_written_once:  # its maker's own restore needs it in place
-            ways = [(kept, commands.link_snapshot(file.path, kept)), copy]
-            ways.append((hidden, commands.link_snapshot(file.path, hidden)))
+            ways = [link, copy, *tight_copies, (hidden, commands.link_snapshot(file.path, hidden))]
         else:
             move = (kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True))
             ways = [copy, move] if file.is_restorable_by_rke else [move, copy]
-            ways.append((hidden, commands.move_snapshot(file.path, hidden, record)))
+            ways += [*tight_copies, (hidden, commands.move_snapshot(file.path, hidden, record))]
         problem = ""
         for target, action in ways:
             try:
@@ -286,6 +295,17 @@ class _HostKeeper:
             else:
                 return _Outcome(file.name, posixpath.dirname(target))
         return _Outcome(file.name, "", problem)
+
+    def _reserve_room(self, file: _Ahead, *, spares_pods: bool) -> Script:
+        """If etcd's directories were not seen, they may be on any disk."""
+        data = self.survey.node(self.host.name).data
+        return commands.reserve_room_for_etcd(
+            data.real if data else "",
+            (data.wal or data.real) if data else "",
+            beside_etcd=file.db_size + JOIN_MARGIN,
+            elsewhere=min(file.size, JOIN_MARGIN),
+            spares_pods=spares_pods,
+        )
 
 
 def _describe_outcomes(node: str, outcomes: Sequence[_Outcome]) -> Iterator[str]:

@@ -20,6 +20,7 @@ _K3S = re.compile(r"([^-]+-.+-)(1\d{9})")
 _RANCHER_WORD = re.compile(r"^(c-[a-z0-9]+-[rm])[ls]?-[a-z0-9]+")
 """Rancher's names begin with the cluster's ID, `r` for recurring or `m` for manual, the storage, and a random word."""
 _DATE = re.compile(r"(20\d\d)-?(\d\d)-?(\d\d)")
+_TIME_OF_DAY = re.compile(rf"(?<!\d){_DATE.pattern}[T_ -]?([01]\d|2[0-3])[:_.-]?[0-5]\d|-1\d{{9}}$")
 _KEPT_PREFIX = re.compile(r"^revision-\d+(?:\.\d+)?-")
 
 
@@ -58,6 +59,15 @@ def parse_exact_time(name: str) -> datetime | None:
         return datetime.fromisoformat(f"{day}T{hour}:{minute}:{second}{offset}").astimezone(UTC)
     except ValueError, OverflowError:
         return None
+
+
+def has_time_of_day(name: str) -> bool:
+    """Return whether a name has a date with hours and minutes, or ends with a Unix time. Such a name is rarely used again.
+
+    >>> has_time_of_day("etcd-20190405-0300.db"), has_time_of_day("etcd-1800003600.zip"), has_time_of_day("2019-04-05.db")
+    (True, True, False)
+    """
+    return _TIME_OF_DAY.search(name.removesuffix(".zip")) is not None
 
 
 def series_of_name(name: str) -> str:

@@ -104,6 +104,26 @@ def test_a_tight_disk_gets_the_highest_revision_and_the_next_is_restored_from_th
         lab.shell("etcd1", f"umount {KEPT}")
 
 
+def test_a_jobs_files_outlive_its_find_delete_while_the_other_disk_is_nearly_full(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    lab.shell("etcd1", f"mount -t tmpfs -o size=64m backups {DIRECTORY}")
+    try:
+        names = [f"etcd-2027-01-0{day}.db" for day in (1, 2, 3)]
+        for name in names:
+            save_as_a_job(lab, name)
+        latest = content(lab, "etcd1")
+        destroy(lab)
+        size, free = map(int, lab.shell("etcd1", "df --output=size,avail -B1 /opt/rke | tail -n 1").split())
+        lab.shell("etcd1", f"fallocate -l {free - size * 13 // 100} /opt/rke/images")
+        restored(tool, lab, names[0])
+        lab.shell("etcd1", f"find {DIRECTORY} -name '*.db' -delete")
+        assert [name.split("-", 2)[2] for name in lab.shell("etcd1", f"ls {KEPT}").split()] == names[1:]
+        restored(tool, lab, names[2], "--replace-living")
+        assert content(lab, "etcd1") == latest
+    finally:
+        lab.shell("etcd1", f"rm -f /opt/rke/images; umount {DIRECTORY}")
+
+
 def test_without_leases_a_compacting_etcds_latest_is_chosen_only_while_its_file_is_the_newer(fleet: Fleet) -> None:
     lab, tool = fleet(1)
     save_as_a_job(lab, "etcd-1.db")

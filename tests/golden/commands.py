@@ -435,6 +435,8 @@ def _snapshots() -> Iterator[Made]:
     yield "read_snapshot_marks", kept.read_snapshot_marks(WHERE)
     yield "link_snapshot", kept.link_snapshot("/s/a b", "/kept/a b")
     yield "copy_snapshot", kept.copy_snapshot("/s/a b", "/kept/a b", 10**8, "n1")
+    reserve = kept.reserve_room_for_etcd("/data", "/wal", beside_etcd=10**9, elsewhere=10**8, spares_pods=True)
+    yield "copy_snapshot, on a tight disk", kept.copy_snapshot("/s/a b", "/kept/a b", 10**8, "n1", reserve)
     yield "move_snapshot", kept.move_snapshot("/s/a b", "/kept/a b", "/run/moved", may_be_other_disk=True)
     yield "move_snapshots_back", kept.move_snapshots_back("/run/moved", 812)
     yield "resolve_path", kept.resolve_path("/s/a b")

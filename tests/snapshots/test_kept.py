@@ -8,7 +8,7 @@ from unittest import mock
 
 import pytest
 
-from fleetrecover.facts import KeptData, Proof, RunDir
+from fleetrecover.facts import DataDir, KeptData, Proof, RunDir
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.shell.kept import HIDDEN_FOLDER
 from fleetrecover.shell.schedule import PREFIX, LostRevisions
@@ -188,15 +188,21 @@ def test_a_symbolic_links_target_is_judged_by_its_own_name(cluster, target, is_l
     assert not kept_path(cluster).is_symlink()
 
 
-def limit_disk(cluster, monkeypatch, percent, *, mib=100, is_other=True):
-    """Give `kept` a file system of that size, of which that much is free before any copy."""
-    free = int(percent * mib * 1024 / 100)
+def limit_disk(cluster, monkeypatch, percent, *, mib=100, is_other=True, holds="/*"):
+    """Give `kept` a file system of that size, of which that much is free before any copy. It `holds` other directories."""
+    cluster.more_facts = {"data": DataDir("/etcd", "/etcd", True, True, f"{TOP}/runs")}
+    size = mib * 1024
     fakes = f"""stat() {{
-  case $1$3 in
-    '-f%a %S') echo $(({free} - $(cat {TOP}/rke/fleetrecover/kept/* 2>/dev/null | wc -c) / 1024)) 1024 ;;
-    '-f%b * %S') echo '{mib * 1024} * 1024' ;;
-    *) command stat "$@" ;;
+  [ "$1" = -f ] || {{ command stat "$@"; return; }}
+  left=$(({int(percent * size / 100)} - $(cat {TOP}/rke/fleetrecover/kept/* 2>/dev/null | wc -c) / 1024))
+  case $3 in
+    '%a %S') echo $left 1024; return ;;
+    '%b * %S') echo '{size} * 1024'; return ;;
   esac
+  shift 3
+  for each; do
+    case $each in */kept|{holds}) echo {size} $left ;; *) echo {2 * size} {size} ;; esac
+  done
 }}
 """
     if is_other:
@@ -214,6 +220,56 @@ def test_a_target_outside_the_directory_is_only_copied(cluster, monkeypatch, per
     limit_disk(cluster, monkeypatch, percent)
     assert ("could not be kept" in cluster.restore(*restored)) is not is_copied
     assert (outside.stat().st_nlink, cluster.kept_files()) == (1, {"nightly.db"} if is_copied else set())
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.sampled(first=1)
+@pytest.mark.parametrize(
+    ("percent", "holds", "has_kubelet", "copied"),
+    [
+        (12.5, "/var/lib/*", True, "10 11"),
+        (11.5, "/var/lib/*", True, "11"),
+        (10.5, "/var/lib/*", True, "10 11"),  # the highest revision may cross a threshold
+        (9.5, "/var/lib/*", True, "10 11"),
+        (16.5, "/var/lib/containerd/*", True, "11"),
+        (16.5, "/var/lib/kubelet", True, "10 11"),
+        (11.5, "/backups", True, "10 11"),
+        (11.5, "/var/lib/*", False, "10 11"),
+        (2.5, "/backups", True, ""),
+        (13, "/etcd", True, ""),
+    ],
+)
+def test_a_jobs_daily_files_leave_a_mount_of_their_own_while_etcd_and_the_pods_have_room(
+    cluster, monkeypatch, shell, percent, holds, has_kubelet, copied
+):
+    cluster.shell = shell
+    _, *restored = take(cluster)
+    names = {day: take(cluster, f"etcd-2027-01-{day}.db", value=bytes(1 << 20))[0] for day in ("10", "11")}
+    if has_kubelet:
+        (cluster.directory / "etcd1/etc/kubernetes").mkdir(parents=True)
+    limit_disk(cluster, monkeypatch, percent, holds=holds)
+    assert "could not" not in cluster.restore(*restored)
+    assert cluster.kept_files() == {names[day] for day in copied.split()}
+
+
+@pytest.mark.parametrize("form", ["etcd-%Y%m%d-%H%M.db", "etcd-%F_%H:%M:%S.db", "etcd-1800000000"])
+def test_a_name_with_a_time_of_day_is_not_copied_onto_a_nearly_full_disk(cluster, monkeypatch, form):
+    _, *restored = take(cluster)
+    take(cluster, form)
+    limit_disk(cluster, monkeypatch, 14, holds="/var/lib/*")
+    assert HIDDEN_FOLDER in cluster.restore(*restored) and not cluster.kept_files()
+
+
+@pytest.mark.parametrize(("form", "links"), [("etcd-%F.db", 1), ("etcd-%F-%H%M.db", 2)])
+def test_a_target_outside_the_directory_outlives_its_deletion_on_a_nearly_full_disk(cluster, monkeypatch, form, links):
+    _, *restored = take(cluster)
+    name, revision, _ = take(cluster, form)
+    outside = cluster.path_of("etcd1", name).rename(cluster.directory / "etcd1" / name)
+    cluster.path_of("etcd1", name).symlink_to(outside)
+    limit_disk(cluster, monkeypatch, 14, is_other=False, holds="/var/lib/*")
+    assert "stays in" in cluster.restore(*restored) and outside.stat().st_nlink == links
+    outside.unlink()
+    assert kept_path(cluster).read_bytes() == snapshot_at(revision)
 
 
 def test_another_file_system_gets_the_highest_revisions_and_the_rest_is_hidden(cluster, monkeypatch):
