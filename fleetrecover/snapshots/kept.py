@@ -74,7 +74,7 @@ class _Ahead:
 
 @dataclass(frozen=True)
 class _Outcome:
-    """Where a snapshot is kept. If `directory` is empty, `problem` says why it is not."""
+    """Where a snapshot is kept. `problem` says why it is not, or why it has only a link that shares an overwrite."""
 
     name: str
     directory: str
@@ -183,13 +183,15 @@ class _HostKeeper:
         ahead = self.find_ahead(listed, lambda file, lost: (file.name, lost.low, lost.high) in marked)
         record = run_paths(self.survey.node(self.host.name), run).path_of(_RECORD)
         taken = {file.name for file in listed.files if file.is_kept}
-        highest = next((file for file in ahead if not has_time_of_day(file.name)), None)
-        outcomes = []
+        kept = commands.kept_directory(snapshots)
+        outcomes: list[_Outcome] = []
         for file in ahead:
             names = (format_kept_name(file.name, file.revision, number) for number in itertools.count(1))
             name = next(each for each in names if each not in taken)
             taken.add(name)
-            outcomes.append(self._keep(file, name, listed.real, record, is_highest=file is highest))
+            # Only the highest revision that is safe there is worth an eviction.
+            spares_pods = any(each.directory == kept and not each.problem for each in outcomes)
+            outcomes.append(self._keep(file, name, listed.real, record, spares_pods=spares_pods))
         return outcomes
 
     def find_ahead(
@@ -268,7 +270,7 @@ class _HostKeeper:
             is_inside=posixpath.commonpath([path, directory]) == directory,
         )
 
-    def _keep(self, file: _Ahead, name: str, directory: str, record: str, *, is_highest: bool) -> _Outcome:
+    def _keep(self, file: _Ahead, name: str, directory: str, record: str, *, spares_pods: bool) -> _Outcome:
         """Try each way to keep a file, until one works."""
         kept = posixpath.join(commands.kept_directory(self.survey.fleet.etcd.snapshots), name)
         hidden = posixpath.join(directory, commands.HIDDEN_FOLDER, name)
@@ -276,10 +278,10 @@ class _HostKeeper:
         link = (kept, commands.link_snapshot(file.path, kept))
         tight_copies = []
         if not has_time_of_day(file.name):
-            reserve = self._reserve_room(file, spares_pods=not is_highest)  # the most data is worth an eviction
+            reserve = self._reserve_room(file, spares_pods=spares_pods)
             tight_copies = [(kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name, reserve))]
         if not file.is_inside:  # it belongs to whoever has put it there
-            ways = [copy, *(tight_copies or [link])]
+            ways = [copy, *tight_copies, link]
         elif file.is_written_once:  # its maker's own restore needs it in place
             ways = [link, copy, *tight_copies, (hidden, commands.link_snapshot(file.path, hidden))]
         else:
@@ -293,7 +295,8 @@ class _HostKeeper:
             except CommandFailed as error:
                 problem = error.reason
             else:
-                return _Outcome(file.name, posixpath.dirname(target))
+                shares_overwrite = (target, action) == link and not file.is_written_once
+                return _Outcome(file.name, posixpath.dirname(target), problem if shares_overwrite else "")
         return _Outcome(file.name, "", problem)
 
     def _reserve_room(self, file: _Ahead, *, spares_pods: bool) -> Script:
@@ -321,6 +324,13 @@ def _describe_outcomes(node: str, outcomes: Sequence[_Outcome]) -> Iterator[str]
                 directory=directory,
                 names=names,
             )
+            if linked := [each for each in there if each.problem]:
+                yield _(
+                    "There is only a hard link to {names} ({reason}). "
+                    "If your job writes such a name again, copy the file to another disk first.",
+                    names=_abbreviate([each.name for each in linked]),
+                    reason=linked[0].problem,
+                )
             if posixpath.basename(directory) == commands.HIDDEN_FOLDER:
                 yield _(
                     "A job that cleans the snapshot directory with find also deletes in that folder. "

@@ -20,7 +20,9 @@ _K3S = re.compile(r"([^-]+-.+-)(1\d{9})")
 _RANCHER_WORD = re.compile(r"^(c-[a-z0-9]+-[rm])[ls]?-[a-z0-9]+")
 """Rancher's names begin with the cluster's ID, `r` for recurring or `m` for manual, the storage, and a random word."""
 _DATE = re.compile(r"(20\d\d)-?(\d\d)-?(\d\d)")
-_TIME_OF_DAY = re.compile(rf"(?<!\d){_DATE.pattern}[T_ -]?([01]\d|2[0-3])[:_.-]?[0-5]\d|-1\d{{9}}$")
+_CLOCK = r"([01]\d|2[0-3])[:_.-]?[0-5]\d([:_.-]?[0-5]\d|(?![:_.]?\d))"
+"""Hours and minutes, with or without seconds. The start of an address or of a longer number does not match."""
+_TIME_OF_DAY = re.compile(rf"(?<!\d){_DATE.pattern}[T_ -]?{_CLOCK}|-1\d{{9}}$")
 _KEPT_PREFIX = re.compile(r"^revision-\d+(?:\.\d+)?-")
 
 

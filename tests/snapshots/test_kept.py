@@ -260,14 +260,37 @@ def test_a_name_with_a_time_of_day_is_not_copied_onto_a_nearly_full_disk(cluster
     assert HIDDEN_FOLDER in cluster.restore(*restored) and not cluster.kept_files()
 
 
-@pytest.mark.parametrize(("form", "links"), [("etcd-%F.db", 1), ("etcd-%F-%H%M.db", 2)])
-def test_a_target_outside_the_directory_outlives_its_deletion_on_a_nearly_full_disk(cluster, monkeypatch, form, links):
+@pytest.mark.parametrize("name", ["etcd-20270109-10.20.0.5.db", "etcd-2027-01-09-12345.db"])
+def test_other_digits_after_a_date_are_no_time_of_day(cluster, monkeypatch, name):
+    _, *restored = take(cluster)
+    take(cluster, name)
+    limit_disk(cluster, monkeypatch, 14, holds="/var/lib/*")
+    assert HIDDEN_FOLDER not in cluster.restore(*restored) and cluster.kept_files() == {name}
+
+
+def test_no_file_crosses_a_threshold_once_a_higher_revision_is_in_kept(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    take(cluster, "nightly.db", value=bytes(2 << 20))
+    of_rke, *_ = take(cluster, value=bytes(2 << 20))
+    (cluster.directory / "etcd1/etc/kubernetes").mkdir(parents=True)
+    limit_disk(cluster, monkeypatch, 18.5, holds="/var/lib/*")
+    assert HIDDEN_FOLDER in cluster.restore(*restored) and cluster.kept_files() == {of_rke}
+
+
+@pytest.mark.parametrize(
+    ("form", "percent", "links"), [("etcd-%F.db", 14, 1), ("etcd-%F.db", 0.5, 2), ("etcd-%F-%H%M.db", 14, 2)]
+)
+def test_a_target_outside_the_directory_outlives_its_deletion_on_a_nearly_full_disk(
+    cluster, monkeypatch, form, percent, links
+):
     _, *restored = take(cluster)
     name, revision, _ = take(cluster, form)
     outside = cluster.path_of("etcd1", name).rename(cluster.directory / "etcd1" / name)
     cluster.path_of("etcd1", name).symlink_to(outside)
-    limit_disk(cluster, monkeypatch, 14, is_other=False, holds="/var/lib/*")
-    assert "stays in" in cluster.restore(*restored) and outside.stat().st_nlink == links
+    limit_disk(cluster, monkeypatch, percent, is_other=False, holds="/var/lib/*")
+    ending = cluster.restore(*restored)
+    assert "stays in" in ending and outside.stat().st_nlink == links
+    assert ("only a hard link" in ending) == (links == 2)
     outside.unlink()
     assert kept_path(cluster).read_bytes() == snapshot_at(revision)
 
