@@ -99,7 +99,8 @@ def test_stale_etcd_servers_are_reported_by_recover_verify_and_check(fleet, tmp_
     lab, tool = fleet(3, "3.5.16", kubernetes_version="1.34.3")
     listed = json.loads(lab.etcdctl("etcd1", "member", "list", "-w", "json").stdout)["members"]
     [leaving] = [member["ID"] for member in listed if member["name"] == "etcd-node3"]
-    assert lab.etcdctl("etcd1", "member", "remove", f"{leaving:x}").returncode == 0
+    # etcd refuses a removal until its members have been connected for 5 s.
+    wait_until(lambda: lab.etcdctl("etcd1", "member", "remove", f"{leaving:x}").returncode == 0, "the removal", 60)
     lab.power_off("etcd3")
     lab.wait_healthy(["etcd1", "etcd2"])
     lab.client().fill("/later/", 300)  # later entries carry the commit of the removal to disk
