@@ -88,18 +88,19 @@ def test_a_tight_disk_gets_the_highest_revision_and_the_next_is_restored_from_th
     try:
         for number in range(3):
             lab.client().put(f"/ballast/{number}", random.Random(number).randbytes(500_000).hex())
-        for name in ("Sat.db", "Sun.db"):
+        first, second, third = (f"etcd-2027010{day}-0300.db" for day in (1, 2, 3))
+        for name in (first, second):
             save_as_a_job(lab, name)
-        sunday = content(lab, "etcd1")
-        save_as_a_job(lab, "Mon.db")
-        size = int(lab.shell("etcd1", f"stat -c %s {DIRECTORY}/Mon.db"))
+        of_second = content(lab, "etcd1")
+        save_as_a_job(lab, third)
+        size = int(lab.shell("etcd1", f"stat -c %s {DIRECTORY}/{third}"))
         lab.shell("etcd1", f"fallocate -l {(64 << 20) * 85 // 100 - size * 3 // 2 - (1 << 20)} {KEPT}/.other")
         destroy(lab)
-        restored(tool, lab, "Sat.db")
+        restored(tool, lab, first)
         [copy] = lab.shell("etcd1", f"ls {KEPT}").split()
-        assert copy.endswith("-Mon.db") and lab.shell("etcd1", f"ls {DIRECTORY}").split() == ["Mon.db", "Sat.db"]
-        restored(tool, lab, "Sun.db", "--replace-living")
-        assert content(lab, "etcd1") == sunday
+        assert copy.endswith(third) and lab.shell("etcd1", f"ls {DIRECTORY}").split() == [first, third]
+        restored(tool, lab, second, "--replace-living")
+        assert content(lab, "etcd1") == of_second
     finally:
         lab.shell("etcd1", f"umount {KEPT}")
 
