@@ -34,7 +34,13 @@ from fleetrecover.shell.snapshots import SnapshotDirectory, SnapshotFile
 from fleetrecover.snapshots.attachments import read_comment_of_restorable_zip
 from fleetrecover.snapshots.copies import SnapshotCopy
 from fleetrecover.snapshots.definitions import KIND
-from fleetrecover.snapshots.names import format_kept_name, has_time_of_day, parse_exact_time, strip_kept_prefix
+from fleetrecover.snapshots.names import (
+    format_kept_name,
+    has_time_of_day,
+    parse_exact_time,
+    parse_kept_revision,
+    strip_kept_prefix,
+)
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
 from fleetrecover.survey.cache import ReadCache
@@ -185,11 +191,11 @@ class _HostKeeper:
         taken = {file.name for file in listed.files if file.is_kept}
         kept = commands.kept_directory(snapshots)
         outcomes: list[_Outcome] = []
-        for file in ahead:
+        for file in sorted(ahead, key=lambda each: has_time_of_day(each.name)):  # those without one get the room first
             names = (format_kept_name(file.name, file.revision, number) for number in itertools.count(1))
             name = next(each for each in names if each not in taken)
             taken.add(name)
-            # Only the highest revision that is safe there is worth an eviction.
+            # Only the first file that is safe there, which has the most data, is worth an eviction.
             spares_pods = any(each.directory == kept and not each.problem for each in outcomes)
             outcomes.append(self._keep(file, name, listed.real, record, spares_pods=spares_pods))
         return outcomes
@@ -212,13 +218,15 @@ class _HostKeeper:
             (file for file in files if not parse_exact_time(file.name)), key=lambda file: file.name, reverse=True
         )
         kept = [file for file in listed.files if file.is_kept]
-        twins = {(strip_kept_prefix(file.name), file.size, file.mtime) for file in kept}
+        # A link that was overwritten has the new size and time too, but the old revision in its name.
+        twins = {(strip_kept_prefix(file.name), file.size, file.mtime, parse_kept_revision(file.name)) for file in kept}
         found: dict[str, _Ahead] = {}
         for copy in dict.fromkeys(
             itertools.chain(*(self._take_while_ahead(each, ranges) for each in (by_time, by_name)))
         ):
             ahead = self._resolve(copy, listed.real)
-            if (ahead.name, copy.size, copy.mtime) not in twins and ahead.path not in {file.path for file in kept}:
+            has_twin = any((ahead.name, copy.size, copy.mtime, each) in twins for each in (ahead.revision, None))
+            if not has_twin and ahead.path not in {file.path for file in kept}:
                 found.setdefault(ahead.path, ahead)
         return sorted(found.values(), key=lambda each: each.revision, reverse=True)
 
@@ -281,7 +289,7 @@ class _HostKeeper:
             reserve = self._reserve_room(file, spares_pods=spares_pods)
             tight_copies = [(kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name, reserve))]
         if not file.is_inside:  # it belongs to whoever has put it there
-            ways = [copy, *tight_copies, link]
+            ways = [copy, *tight_copies, link] if tight_copies else [link, copy]
         elif file.is_written_once:  # its maker's own restore needs it in place
             ways = [link, copy, *tight_copies, (hidden, commands.link_snapshot(file.path, hidden))]
         else:
@@ -289,14 +297,14 @@ class _HostKeeper:
             ways = [copy, move] if file.is_restorable_by_rke else [move, copy]
             ways += [*tight_copies, (hidden, commands.move_snapshot(file.path, hidden, record))]
         problem = ""
-        for target, action in ways:
+        for way in ways:
+            target, action = way
             try:
                 run_action_or_raise(self.transport, self.host, action)
             except CommandFailed as error:
-                problem = error.reason
+                problem = problem if way is link else error.reason  # a copy's lack of room says more
             else:
-                shares_overwrite = (target, action) == link and not file.is_written_once
-                return _Outcome(file.name, posixpath.dirname(target), problem if shares_overwrite else "")
+                return _Outcome(file.name, posixpath.dirname(target), problem if way is link else "")
         return _Outcome(file.name, "", problem)
 
     def _reserve_room(self, file: _Ahead, *, spares_pods: bool) -> Script:

@@ -23,7 +23,7 @@ _DATE = re.compile(r"(20\d\d)-?(\d\d)-?(\d\d)")
 _CLOCK = r"([01]\d|2[0-3])[:_.-]?[0-5]\d([:_.-]?[0-5]\d|(?![:_.]?\d))"
 """Hours and minutes, with or without seconds. The start of an address or of a longer number does not match."""
 _TIME_OF_DAY = re.compile(rf"(?<!\d){_DATE.pattern}[T_ -]?{_CLOCK}|-1\d{{9}}$")
-_KEPT_PREFIX = re.compile(r"^revision-\d+(?:\.\d+)?-")
+_KEPT_PREFIX = re.compile(r"^revision-(\d+)(?:\.\d+)?-")
 
 
 def format_kept_name(name: str, revision: int, number: int = 1) -> str:
@@ -38,6 +38,12 @@ def format_kept_name(name: str, revision: int, number: int = 1) -> str:
 def strip_kept_prefix(name: str) -> str:
     """Return the name that a kept file had before."""
     return _KEPT_PREFIX.sub("", name)
+
+
+def parse_kept_revision(name: str) -> int | None:
+    """Return the revision that a file had when it was kept, if its name has it."""
+    match = _KEPT_PREFIX.match(name)
+    return int(match[1]) if match else None
 
 
 @lru_cache(maxsize=4 * MAX_FILES)  # every comparison of two snapshots asks for it

@@ -2,6 +2,7 @@
 
 import io
 import os
+import re
 from dataclasses import replace
 from functools import partial
 from unittest import mock
@@ -211,14 +212,20 @@ def limit_disk(cluster, monkeypatch, percent, *, mib=100, is_other=True, holds="
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fakes + text, sent))
 
 
+def move_outside(cluster, name):
+    """Leave a symbolic link in the snapshot directory, and return its target."""
+    outside = cluster.path_of("etcd1", name).rename(cluster.directory / "etcd1/elsewhere.db")
+    cluster.path_of("etcd1", name).symlink_to(outside)
+    return outside
+
+
 @pytest.mark.parametrize(("percent", "is_copied"), [(17.5, True), (16.5, False)])
-def test_a_target_outside_the_directory_is_only_copied(cluster, monkeypatch, percent, is_copied):
+def test_a_target_on_another_file_system_is_only_copied(cluster, monkeypatch, percent, is_copied):
     _, *restored = take(cluster)
     take(cluster, "nightly.db", value=bytes(1 << 20))
-    outside = cluster.path_of("etcd1", "nightly.db").rename(cluster.directory / "etcd1/elsewhere.db")
-    cluster.path_of("etcd1", "nightly.db").symlink_to(outside)
+    outside = move_outside(cluster, "nightly.db")
     limit_disk(cluster, monkeypatch, percent)
-    assert ("could not be kept" in cluster.restore(*restored)) is not is_copied
+    assert bool(re.search(r"could not be kept \(.*KiB free", cluster.restore(*restored))) is not is_copied
     assert (outside.stat().st_nlink, cluster.kept_files()) == (1, {"nightly.db"} if is_copied else set())
 
 
@@ -268,31 +275,43 @@ def test_other_digits_after_a_date_are_no_time_of_day(cluster, monkeypatch, name
     assert HIDDEN_FOLDER not in cluster.restore(*restored) and cluster.kept_files() == {name}
 
 
-def test_no_file_crosses_a_threshold_once_a_higher_revision_is_in_kept(cluster, monkeypatch):
+def test_a_jobs_file_gets_the_room_before_one_that_a_link_in_the_hidden_folder_keeps(cluster, monkeypatch):
     _, *restored = take(cluster)
     take(cluster, "nightly.db", value=bytes(2 << 20))
-    of_rke, *_ = take(cluster, value=bytes(2 << 20))
+    take(cluster, value=bytes(2 << 20))
     (cluster.directory / "etcd1/etc/kubernetes").mkdir(parents=True)
     limit_disk(cluster, monkeypatch, 18.5, holds="/var/lib/*")
-    assert HIDDEN_FOLDER in cluster.restore(*restored) and cluster.kept_files() == {of_rke}
+    assert HIDDEN_FOLDER in cluster.restore(*restored) and cluster.kept_files() == {"nightly.db"}
 
 
 @pytest.mark.parametrize(
-    ("form", "percent", "links"), [("etcd-%F.db", 14, 1), ("etcd-%F.db", 0.5, 2), ("etcd-%F-%H%M.db", 14, 2)]
+    ("form", "percent", "links"), [("etcd-%F.db", 14, 1), ("etcd-%F.db", 0.5, 2), ("etcd-%F-%H%M.db", 50, 2)]
 )
-def test_a_target_outside_the_directory_outlives_its_deletion_on_a_nearly_full_disk(
-    cluster, monkeypatch, form, percent, links
-):
+def test_a_target_outside_the_directory_outlives_its_deletion(cluster, monkeypatch, form, percent, links):
     _, *restored = take(cluster)
     name, revision, _ = take(cluster, form)
-    outside = cluster.path_of("etcd1", name).rename(cluster.directory / "etcd1" / name)
-    cluster.path_of("etcd1", name).symlink_to(outside)
+    outside = move_outside(cluster, name)
     limit_disk(cluster, monkeypatch, percent, is_other=False, holds="/var/lib/*")
     ending = cluster.restore(*restored)
     assert "stays in" in ending and outside.stat().st_nlink == links
-    assert ("only a hard link" in ending) == (links == 2)
+    assert ("only a hard link" in ending) == (percent < 1)
     outside.unlink()
     assert kept_path(cluster).read_bytes() == snapshot_at(revision)
+
+
+def test_a_link_that_its_job_has_overwritten_does_not_count_as_kept(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    take(cluster, "nightly.db")
+    outside = move_outside(cluster, "nightly.db")
+    with monkeypatch.context() as patch:
+        limit_disk(cluster, patch, 0.5, is_other=False)
+        assert "only a hard link" in cluster.restore(*restored)
+    _, *restored = take(cluster)
+    _, revision, _ = take(cluster, "nightly.db")
+    assert outside.stat().st_nlink == 2 and "stays in" in cluster.restore(*restored, run="r1")
+    outside.write_bytes(b"the next save")
+    kept = cluster.directory / f"etcd1/rke/fleetrecover/kept/revision-{revision}-nightly.db"
+    assert kept.read_bytes() == snapshot_at(revision)
 
 
 def test_another_file_system_gets_the_highest_revisions_and_the_rest_is_hidden(cluster, monkeypatch):
