@@ -1,12 +1,11 @@
 """A message is translated by its template. Names, numbers and unknown text stay as they are."""
 
 import io
-import re
 from gettext import GNUTranslations
 
 import pytest
 from babel.messages import Catalog
-from hypothesis import given, strategies as st
+from hypothesis import example, given, strategies as st
 from rich.cells import cell_len
 
 from fleetrecover.errors import Unreachable
@@ -78,11 +77,28 @@ def test_messages_are_translated_as_expected(translator: Translator, text: str, 
 
 
 @given(st.text(alphabet="成员，。（ab `1 ", max_size=60), st.integers(20, 50))
-def test_wrapping_wide_characters_keeps_the_width_and_all_text(text: str, width: int) -> None:
-    lines = wrap_wide_text(text, width, "", "  ")
-    held = max((cell_len(found) for found in re.findall(r"`[^`]*`|[ab1`]+", text)), default=0)
-    assert all(cell_len(line) <= max(width, held + 8) for line in lines)
-    assert re.sub(r"[\s\\]", "", "".join(lines)) == re.sub(r"\s", "", text)
+def test_wrapping_wide_characters_keeps_all_text(text: str, width: int) -> None:
+    assert "".join(wrap_wide_text(text, width, "", "  ")).replace(" ", "") == text.replace(" ", "")
+
+
+UNIT = st.from_regex(
+    r"（{0,2}([成员] ?|[ab1]{1,30} |`[ab1][ab1 。]{0,30}` |([成员]|[ab1]{1,30}|`a b`)[，。]{1,12})", fullmatch=True
+)
+"""What must stay on one line: a character, a word or a command, with its punctuation."""
+
+
+@given(st.lists(UNIT, min_size=1, max_size=20), st.integers(20, 50))
+@example(["`111111111111。。1` ", "成" + "。" * 12], 20)
+def test_wrapping_fills_each_line_with_whole_units(units: list[str], width: int) -> None:
+    left = list(units)
+    for number, line in enumerate(wrap_wide_text("".join(units), width, "", "  ")):
+        indent = "  " if number else ""
+        grown = [indent + "".join(left[:count]).rstrip() for count in range(1, len(left) + 1)]
+        count = grown.index(line) + 1
+        assert count == 1 or cell_len(line) <= width
+        assert count == len(left) or cell_len(grown[count]) > width
+        del left[:count]
+    assert not left
 
 
 def test_the_lang_option_overrides_the_locale() -> None:
