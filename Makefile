@@ -71,7 +71,6 @@ e2e: lab-tools  ## only the tests on the lab
 
 test-all: ALL = 1
 test-all: export FLEETRECOVER_SEED ?= 1
-test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
 test-all: slow-tools types-macos $(if $(SLICE),,test)  ## every test, on fixed seeds; SLICE=1..24 runs only that part of the slow tier
 	@$(BIN)/pytest -m slow $(SLICE:%=--slice=%) $(if $(CHANGED),--changed) \
 	  -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15 --junitxml=out/durations/$(or $(SLICE),all).xml

@@ -18,10 +18,6 @@ from fleetrecover.util import secrets, signals
 pytest.register_assert_rewrite("tests.e2e.builders", "tests.e2e.past", "tests.e2e.pods", "tests.worlds.undone")
 pytest_plugins = ["tests.machine", "tests.slices"]
 
-settings.register_profile("no-clock", deadline=None)
-settings.load_profile("no-clock")
-"""No test fails by being slow: on a busy machine the first example of a test may take a second."""
-
 SEED = "FLEETRECOVER_SEED"
 WORLDS = "FLEETRECOVER_WORLDS"
 """Which random worlds are tried: the same ones with every change, to judge it and not the dice; others at night."""
@@ -66,12 +62,16 @@ def _no_go_build(request: pytest.FixtureRequest) -> Iterator[None]:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Leave out slow tests unless `-m` or FILE::TEST asks for them, and choose the seed that the workers inherit."""
+    """Leave out slow tests unless `-m` or FILE::TEST asks for them, and choose the seeds."""
     names_a_test = any("::" in argument for argument in config.args)
     if not config.option.markexpr and not names_a_test:
         config.option.markexpr = "not slow"
     os.environ.setdefault(SEED, str(random.SystemRandom().randrange(10**6)))
     os.environ.setdefault(WORLDS, "1")
+    # Every machine draws CI's examples, with no deadline. `--hypothesis-seed=N` draws others.
+    fixed = config.getoption("hypothesis_seed") is None
+    settings.register_profile("everywhere", settings.get_profile("ci"), derandomize=fixed)
+    settings.load_profile("everywhere")
     os.environ["LANGUAGE"] = "en"  # whoever runs them may have another locale
 
 
