@@ -5,7 +5,8 @@ They exist only in memory, and no `Command` holds one. Accounts lock after a few
 - a password that an account has not accepted yet is sent to one account at a time;
 - an account is never sent a password again that it has refused;
 - a password that has been refused, and accepted nowhere, is not sent to the other hosts;
-- a jump host's password is used only for jump hosts, and a node's never for a jump host that is no node itself.
+- a jump host's password is sent only to jump hosts;
+- a node's password is sent to a jump host only if that host is also a node.
 """
 
 import re
