@@ -20,7 +20,7 @@ from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.snapshots.copies import SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.snapshots.findings import describe_unknown_order
 from fleetrecover.snapshots.latest import find_latest
-from fleetrecover.snapshots.names import parse_exact_time
+from fleetrecover.snapshots.names import LINKED_PREFIX, parse_exact_time
 from fleetrecover.snapshots.prune import PERIOD, group_by_point_in_time
 lazy from fleetrecover.facts import Survey
 lazy from fleetrecover.flows.restore.run import RestoreReport
@@ -64,8 +64,13 @@ def _format_age(minutes: float) -> str:
 
 
 def _describe_kept_copies(row: SnapshotRow) -> list[str]:
-    paths = dict.fromkeys(file.path for file in row.files if file.is_kept)
-    return [_("a run kept it from retention, and it stays until you delete {path}", path=path) for path in paths]
+    names = {file.path: file.name for file in row.files if file.is_kept}
+    return [
+        _("a run linked it as {path}, which changes whenever its job overwrites it", path=path)
+        if name.startswith(LINKED_PREFIX)
+        else _("a run kept it from retention, and it stays until you delete {path}", path=path)
+        for path, name in names.items()
+    ]
 
 
 _CATALOGUE = (

@@ -18,7 +18,7 @@ _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
 HIDDEN_FOLDER = ".fleetrecover-kept"
 """In the snapshot directory. It has the kept snapshots that did not fit on the other file system of `kept_directory`."""
 FREE_PERCENT = 15
-"""The share of a disk that a copy leaves free. Below it, a kubelet may evict pods."""
+"""The share of a disk that a copy leaves free, unless it is given another reserve. Below it, a kubelet may evict pods."""
 _SHARE = sh(t"reserve=$((disk * {FREE_PERCENT} / 100))")
 # A directory that does not exist yet will be created on the file system of its nearest parent.
 _NEAREST = define_shell_function("nearest", t'near=$1\nwhile [ ! -d "$near" ]; do near=$(dirname "$near"); done')

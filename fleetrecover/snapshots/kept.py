@@ -29,12 +29,14 @@ from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.shell import kept as commands
+from fleetrecover.shell.base import Action
 from fleetrecover.shell.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.shell.snapshots import SnapshotDirectory, SnapshotFile
 from fleetrecover.snapshots.attachments import read_comment_of_restorable_zip
 from fleetrecover.snapshots.copies import SnapshotCopy
 from fleetrecover.snapshots.definitions import KIND
 from fleetrecover.snapshots.names import (
+    LINKED_PREFIX,
     format_kept_name,
     has_time_of_day,
     parse_exact_time,
@@ -50,6 +52,8 @@ _BEHIND = 3
 """A file without an exact name may be a new copy of an old snapshot, so it takes this many to end a search."""
 _RECORD = "moved-snapshots"
 """The file in a run's directory from which its undo moves the snapshots back."""
+type _Way = tuple[str, Action]
+"""The path at which a snapshot would be kept, and the action that puts it there."""
 
 
 @dataclass(frozen=True)
@@ -188,7 +192,7 @@ class _HostKeeper:
         # An earlier run's mark does not count, because its name may have a current snapshot by now.
         ahead = self.find_ahead(listed, lambda file, lost: (file.name, lost.low, lost.high) in marked)
         record = run_paths(self.survey.node(self.host.name), run).path_of(_RECORD)
-        taken = {file.name for file in listed.files if file.is_kept}
+        taken = {file.name.removeprefix(LINKED_PREFIX) for file in listed.files if file.is_kept}
         kept = commands.kept_directory(snapshots)
         outcomes: list[_Outcome] = []
         for file in sorted(ahead, key=lambda each: has_time_of_day(each.name)):  # those without one get the room first
@@ -197,7 +201,8 @@ class _HostKeeper:
             taken.add(name)
             # Only the first file that is safe there, which has the most data, is worth an eviction.
             spares_pods = any(each.directory == kept and not each.problem for each in outcomes)
-            outcomes.append(self._keep(file, name, listed.real, record, spares_pods=spares_pods))
+            ways = self._list_ways(file, name, listed.real, record, spares_pods=spares_pods)
+            outcomes.append(self._keep(file.name, ways))
         return outcomes
 
     def find_ahead(
@@ -278,9 +283,10 @@ class _HostKeeper:
             is_inside=posixpath.commonpath([path, directory]) == directory,
         )
 
-    def _keep(self, file: _Ahead, name: str, directory: str, record: str, *, spares_pods: bool) -> _Outcome:
-        """Try each way to keep a file, until one works."""
-        kept = posixpath.join(commands.kept_directory(self.survey.fleet.etcd.snapshots), name)
+    def _list_ways(self, file: _Ahead, name: str, directory: str, record: str, *, spares_pods: bool) -> list[_Way]:
+        """Return the ways to keep a file, the best first."""
+        kept_directory = commands.kept_directory(self.survey.fleet.etcd.snapshots)
+        kept, linked = (posixpath.join(kept_directory, each) for each in (name, LINKED_PREFIX + name))
         hidden = posixpath.join(directory, commands.HIDDEN_FOLDER, name)
         copy = (kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name))
         link = (kept, commands.link_snapshot(file.path, kept))
@@ -289,23 +295,26 @@ class _HostKeeper:
             reserve = self._reserve_room(file, spares_pods=spares_pods)
             tight_copies = [(kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name, reserve))]
         if not file.is_inside:  # it belongs to whoever has put it there
-            ways = [copy, *tight_copies, link] if tight_copies else [link, copy]
-        elif file.is_written_once:  # its maker's own restore needs it in place
-            ways = [link, copy, *tight_copies, (hidden, commands.link_snapshot(file.path, hidden))]
-        else:
-            move = (kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True))
-            ways = [copy, move] if file.is_restorable_by_rke else [move, copy]
-            ways += [*tight_copies, (hidden, commands.move_snapshot(file.path, hidden, record))]
+            shared_link = (linked, commands.link_snapshot(file.path, linked))
+            return [copy, *tight_copies, shared_link] if tight_copies else [link, copy]
+        if file.is_written_once:  # its maker's own restore needs it in place
+            return [link, copy, *tight_copies, (hidden, commands.link_snapshot(file.path, hidden))]
+        move = (kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True))
+        ways = [copy, move] if file.is_restorable_by_rke else [move, copy]
+        return [*ways, *tight_copies, (hidden, commands.move_snapshot(file.path, hidden, record))]
+
+    def _keep(self, name: str, ways: Iterable[_Way]) -> _Outcome:
+        """Try each way, until one works."""
         problem = ""
-        for way in ways:
-            target, action = way
+        for target, action in ways:
+            shares_overwrites = posixpath.basename(target).startswith(LINKED_PREFIX)
             try:
                 run_action_or_raise(self.transport, self.host, action)
             except CommandFailed as error:
-                problem = problem if way is link else error.reason  # a copy's lack of room says more
+                problem = problem if shares_overwrites else error.reason  # a copy's lack of room says more
             else:
-                return _Outcome(file.name, posixpath.dirname(target), problem if way is link else "")
-        return _Outcome(file.name, "", problem)
+                return _Outcome(name, posixpath.dirname(target), problem if shares_overwrites else "")
+        return _Outcome(name, "", problem)
 
     def _reserve_room(self, file: _Ahead, *, spares_pods: bool) -> Script:
         """If etcd's directories were not seen, they may be on any disk."""

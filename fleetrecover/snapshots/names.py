@@ -23,7 +23,9 @@ _DATE = re.compile(r"(20\d\d)-?(\d\d)-?(\d\d)")
 _CLOCK = r"([01]\d|2[0-3])[:_.-]?[0-5]\d([:_.-]?[0-5]\d|(?![:_.]?\d))"
 """Hours and minutes, with or without seconds. The start of an address or of a longer number does not match."""
 _TIME_OF_DAY = re.compile(rf"(?<!\d){_DATE.pattern}[T_ -]?{_CLOCK}|-1\d{{9}}$")
-_KEPT_PREFIX = re.compile(r"^revision-(\d+)(?:\.\d+)?-")
+LINKED_PREFIX = "linked-"
+"""The start of the name of a kept hard link that changes when a job overwrites the original."""
+_KEPT_PREFIX = re.compile(rf"^(?:{LINKED_PREFIX})?revision-(\d+)(?:\.\d+)?-")
 
 
 def format_kept_name(name: str, revision: int, number: int = 1) -> str:

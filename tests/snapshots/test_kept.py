@@ -295,8 +295,21 @@ def test_a_target_outside_the_directory_outlives_its_deletion(cluster, monkeypat
     ending = cluster.restore(*restored)
     assert "stays in" in ending and outside.stat().st_nlink == links
     assert ("only a hard link" in ending) == (percent < 1)
+    assert ("changes whenever its job overwrites it" in cluster.type("list --no-loss")[1]) == (percent < 1)
+    assert cluster.restore(*restored) == "", "it is kept once"
     outside.unlink()
-    assert kept_path(cluster).read_bytes() == snapshot_at(revision)
+    assert kept_path(cluster).read_bytes() == snapshot_at(revision) and fetch(cluster, name) == revision
+
+
+@pytest.mark.parametrize(("prefix", "is_shared"), [("linked", True), ("kept", False)])
+def test_the_list_names_a_link_that_an_earlier_release_has_kept(cluster, prefix, is_shared):
+    name, *_ = take(cluster, "nightly.db")
+    kept = cluster.directory / "etcd1/rke/fleetrecover/kept"
+    kept.mkdir(parents=True)
+    (kept / stamp(cluster.now, f"{prefix}-%Y%m%dT%H%M%SZ-{name}")).hardlink_to(cluster.path_of("etcd1", name))
+    listed = cluster.type("list --no-loss")[1]
+    assert ("its job overwrites it" in listed) is is_shared
+    assert ("stays until you delete" in listed) is not is_shared
 
 
 def test_a_link_that_its_job_has_overwritten_does_not_count_as_kept(cluster, monkeypatch):
