@@ -184,13 +184,12 @@ def _first_line(function: Function) -> int:
 
 
 def _find(code: CodeType, qualname: str, first_line: int) -> CodeType:
-    for constant in code.co_consts:
-        if not isinstance(constant, CodeType):
-            continue
-        if (constant.co_qualname, constant.co_firstlineno) == (qualname, first_line):
-            return constant
-        if qualname.startswith(constant.co_qualname + "."):
-            return _find(constant, qualname, first_line)
+    """Type parameters have a scope of their own, which no qualified name shows, so every scope is searched."""
+    scopes = [code]
+    for scope in scopes:
+        if (scope.co_qualname, scope.co_firstlineno) == (qualname, first_line):
+            return scope
+        scopes += [each for each in scope.co_consts if isinstance(each, CodeType)]
     raise LookupError(f"{qualname}, line {first_line}")
 
 

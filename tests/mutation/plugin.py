@@ -38,6 +38,7 @@ from _pytest.runner import runtestprotocol
 from tests.mutation.operators import Mutant, mutants, mutated_code, name_of, watched_code
 from tests.mutation.typed import refused
 
+CodeKey = tuple[str, int, str]
 Function = tuple[str, int]
 """Its file, and the line on which its code begins."""
 Statement = tuple[str, int, int]
@@ -172,9 +173,8 @@ class Runner:
         functions = _functions()
         plain = []
         for path in self.paths:
-            file = str(path.resolve())
-            for line, code in watched_code(path, path.read_text(), REACHED).items():
-                for function in functions.get((file, line), []):
+            for code in watched_code(path, path.read_text(), REACHED).values():
+                for function in functions.get(_key(code), []):
                     plain.append((function, function.__code__))
                     function.__code__ = code
         return plain
@@ -233,7 +233,7 @@ class Runner:
                     print(f"{done} of {len(chosen)} done, {len(lived)} lived", file=screen)
         return sorted(lived, key=lambda mutant: (str(mutant.path), mutant.line, mutant.number))
 
-    def start(self, session: pytest.Session, trial: Trial, functions: dict[Function, list[FunctionType]]) -> int:
+    def start(self, session: pytest.Session, trial: Trial, functions: dict[CodeKey, list[FunctionType]]) -> int:
         """Fork a child for it; returns its pid."""
         pid = os.fork()
         if pid:
@@ -249,7 +249,7 @@ class Runner:
             resource.setrlimit(resource.RLIMIT_DATA, (MEMORY, MEMORY))
             if not trial.control:
                 exchanged = mutated_code(trial.mutant, trial.mutant.path.read_text())
-                for each in functions.get(_function(trial.mutant), []):
+                for each in functions.get(_key(exchanged), []):
                     _exchange(each.__code__, exchanged, functions)
             code = KILLED  # also by what pytest does not take for a failure, as KeyboardInterrupt
             if self.passes(session, trial):
@@ -288,10 +288,15 @@ def _function(mutant: Mutant) -> Function:
     return str(mutant.path.resolve()), mutant.first_line
 
 
-def _exchange(old: CodeType, new: CodeType, functions: dict[Function, list[FunctionType]]) -> None:
+def _key(code: CodeType) -> CodeKey:
+    """The code that evaluates a function's annotations or type parameters begins on the same line, under another name."""
+    return code.co_filename, code.co_firstlineno, code.co_qualname
+
+
+def _exchange(old: CodeType, new: CodeType, functions: dict[CodeKey, list[FunctionType]]) -> None:
     """Give every function of the old code the new one, and those that it has made the new one's."""
     inner = ([each for each in code.co_consts if isinstance(each, CodeType)] for code in (old, new))
-    for function in functions.get((old.co_filename, old.co_firstlineno), []):
+    for function in functions.get(_key(old), []):
         if function.__code__ is old:
             function.__code__ = new
     for one, other in zip(*inner, strict=False):
@@ -305,10 +310,10 @@ def _caches() -> list[Any]:
     return [each for each in found if str(each.__module__).partition(".")[0] in ("fleetrecover", "tests")]
 
 
-def _functions() -> dict[Function, list[FunctionType]]:
+def _functions() -> dict[CodeKey, list[FunctionType]]:
     """Every function object that is alive, by where its code begins; one may stand in several (a decorator's copies)."""
-    found: dict[Function, list[FunctionType]] = defaultdict(list)
+    found: dict[CodeKey, list[FunctionType]] = defaultdict(list)
     for each in gc.get_objects():
         if isinstance(each, FunctionType) and isinstance(each.__code__, CodeType):
-            found[each.__code__.co_filename, each.__code__.co_firstlineno].append(each)
+            found[_key(each.__code__)].append(each)
     return found

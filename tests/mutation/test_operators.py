@@ -35,6 +35,21 @@ def test_every_mutant_has_distinct_code() -> None:
     assert not [mutant for mutant in found if "ValueError" in mutant.before and "raise" not in mutant.before]
 
 
+GENERIC = """
+class Box[T]:
+    def holds[U](self, other: U) -> bool:
+        return other in self.items
+
+def first[T](found: list[T]) -> T:
+    return found[0]
+"""
+
+
+def test_functions_with_type_parameters_have_mutants() -> None:
+    found = mutants(Path("thing.py"), GENERIC)
+    assert {mutated_code(mutant, GENERIC).co_qualname for mutant in found} == {"Box.holds", "first"}
+
+
 TYPES = """
 def read(data):
     def inner(n: A | B) -> C | D:

@@ -33,6 +33,13 @@ def test_mutants_are_killed(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+def test_a_method_is_not_mistaken_for_its_annotations_or_type_parameters(tmp_path: Path) -> None:
+    few = ("--sample", "3", "--no-types", "--tests", "tests/util/test_text.py")
+    _, said = told(tmp_path, "fleetrecover/remote/carrier.py", "fleetrecover/util/text.py", *few)
+    assert "of 3 mutants killed" in said, said
+
+
+@pytest.mark.slow
 def test_files_that_no_test_covers_are_reported(tmp_path: Path) -> None:
     code, said = told(tmp_path, "fleetrecover/planning/space.py", "--sample", "3", "--tests", "tests/util/test_text.py")
     assert code != 0
