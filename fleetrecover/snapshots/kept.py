@@ -81,6 +81,10 @@ class _Ahead:
     def may_move(self) -> bool:
         return self.is_inside and not self.is_written_once
 
+    @property
+    def has_time_of_day(self) -> bool:
+        return has_time_of_day(self.name) and has_time_of_day(posixpath.basename(self.path))
+
 
 @dataclass(frozen=True)
 class _Outcome:
@@ -195,7 +199,7 @@ class _HostKeeper:
         taken = {file.name.removeprefix(LINKED_PREFIX) for file in listed.files if file.is_kept}
         kept = commands.kept_directory(snapshots)
         outcomes: list[_Outcome] = []
-        for file in sorted(ahead, key=lambda each: has_time_of_day(each.name)):  # those without one get the room first
+        for file in sorted(ahead, key=lambda each: each.has_time_of_day):  # those without one get the room first
             names = (format_kept_name(file.name, file.revision, number) for number in itertools.count(1))
             name = next(each for each in names if each not in taken)
             taken.add(name)
@@ -223,8 +227,9 @@ class _HostKeeper:
             (file for file in files if not parse_exact_time(file.name)), key=lambda file: file.name, reverse=True
         )
         kept = [file for file in listed.files if file.is_kept]
+        safe = [file for file in kept if not file.name.startswith(LINKED_PREFIX)]
         # A link that was overwritten has the new size and time too, but the old revision in its name.
-        twins = {(strip_kept_prefix(file.name), file.size, file.mtime, parse_kept_revision(file.name)) for file in kept}
+        twins = {(strip_kept_prefix(file.name), file.size, file.mtime, parse_kept_revision(file.name)) for file in safe}
         found: dict[str, _Ahead] = {}
         for copy in dict.fromkeys(
             itertools.chain(*(self._take_while_ahead(each, ranges) for each in (by_time, by_name)))
@@ -271,7 +276,10 @@ class _HostKeeper:
         folder, own_name = posixpath.split(path)
         is_exact = parse_exact_time(own_name) is not None
         target = replace(file, path=path, name=own_name)
-        comment = None if is_exact else read_comment_of_restorable_zip(self.host, self.transport, target)
+        is_inside = posixpath.commonpath([path, directory]) == directory
+        comment = (
+            None if is_exact or not is_inside else read_comment_of_restorable_zip(self.host, self.transport, target)
+        )
         return _Ahead(
             path=path,
             name=own_name if folder == directory else file.name,
@@ -280,7 +288,7 @@ class _HostKeeper:
             db_size=file.db_size,
             is_written_once=is_exact or KIND.encode() in (comment or b""),  # `snapshot save` uses no name twice
             is_restorable_by_rke=comment is not None,
-            is_inside=posixpath.commonpath([path, directory]) == directory,
+            is_inside=is_inside,
         )
 
     def _list_ways(self, file: _Ahead, name: str, directory: str, record: str, *, spares_pods: bool) -> list[_Way]:
@@ -291,14 +299,13 @@ class _HostKeeper:
         copy = (kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name))
         link = (kept, commands.link_snapshot(file.path, kept))
         tight_copies = []
-        if not has_time_of_day(file.name):
+        if not file.has_time_of_day:
             reserve = self._reserve_room(file, spares_pods=spares_pods)
             tight_copies = [(kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name, reserve))]
-        if not file.is_inside:  # it belongs to whoever has put it there
-            shared_link = (linked, commands.link_snapshot(file.path, linked))
-            return [copy, *tight_copies, shared_link] if tight_copies else [link, copy]
         if file.is_written_once:  # its maker's own restore needs it in place
             return [link, copy, *tight_copies, (hidden, commands.link_snapshot(file.path, hidden))]
+        if not file.is_inside:  # it belongs to whoever has put it there
+            return [copy, *tight_copies, (linked, commands.link_snapshot(file.path, linked))]
         move = (kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True))
         ways = [copy, move] if file.is_restorable_by_rke else [move, copy]
         return [*ways, *tight_copies, (hidden, commands.move_snapshot(file.path, hidden, record))]

@@ -22,7 +22,7 @@ _RANCHER_WORD = re.compile(r"^(c-[a-z0-9]+-[rm])[ls]?-[a-z0-9]+")
 _DATE = re.compile(r"(20\d\d)-?(\d\d)-?(\d\d)")
 _CLOCK = r"([01]\d|2[0-3])[:_.-]?[0-5]\d([:_.-]?[0-5]\d|(?![:_.]?\d))"
 """Hours and minutes, with or without seconds. The start of an address or of a longer number does not match."""
-_TIME_OF_DAY = re.compile(rf"(?<!\d){_DATE.pattern}[T_ -]?{_CLOCK}|-1\d{{9}}$")
+_TIME_OF_DAY = re.compile(rf"(?<!\d)20\d\d-?(0[1-9]|1[0-2])-?([0-2]\d|3[01])[T_ -]?{_CLOCK}|-1\d{{9}}$")
 LINKED_PREFIX = "linked-"
 """The start of the name of a kept hard link that changes when a job overwrites the original."""
 _KEPT_PREFIX = re.compile(rf"^(?:{LINKED_PREFIX})?revision-(\d+)(?:\.\d+)?-")

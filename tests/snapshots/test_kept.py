@@ -212,9 +212,9 @@ def limit_disk(cluster, monkeypatch, percent, *, mib=100, is_other=True, holds="
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fakes + text, sent))
 
 
-def move_outside(cluster, name):
+def move_outside(cluster, name, target="elsewhere.db"):
     """Leave a symbolic link in the snapshot directory, and return its target."""
-    outside = cluster.path_of("etcd1", name).rename(cluster.directory / "etcd1/elsewhere.db")
+    outside = cluster.path_of("etcd1", name).rename(cluster.directory / "etcd1" / target)
     cluster.path_of("etcd1", name).symlink_to(outside)
     return outside
 
@@ -267,7 +267,7 @@ def test_a_name_with_a_time_of_day_is_not_copied_onto_a_nearly_full_disk(cluster
     assert HIDDEN_FOLDER in cluster.restore(*restored) and not cluster.kept_files()
 
 
-@pytest.mark.parametrize("name", ["etcd-20270109-10.20.0.5.db", "etcd-2027-01-09-12345.db"])
+@pytest.mark.parametrize("name", ["etcd-20270109-10.20.0.5.db", "etcd-2027-01-09-12345.db", "acct-201234561230.db"])
 def test_other_digits_after_a_date_are_no_time_of_day(cluster, monkeypatch, name):
     _, *restored = take(cluster)
     take(cluster, name)
@@ -285,18 +285,25 @@ def test_a_jobs_file_gets_the_room_before_one_that_a_link_in_the_hidden_folder_k
 
 
 @pytest.mark.parametrize(
-    ("form", "percent", "links"), [("etcd-%F.db", 14, 1), ("etcd-%F.db", 0.5, 2), ("etcd-%F-%H%M.db", 50, 2)]
+    ("form", "target", "percent", "way"),
+    [
+        ("etcd-%F.db", "nightly.db", 14, "copy"),
+        ("etcd-%F.db", "nightly.db", 0.5, "shared link"),
+        ("etcd-%F-%H%M.db", "nightly.db", 14, "copy"),
+        ("etcd-%F-%H%M.db", "prod-20240115-0900.db", 50, "copy"),
+        ("etcd-%F-%H%M.db", "prod-20240115-0900.db", 14, "shared link"),
+        ("current", "2027-01-15T12:00:00Z_etcd", 50, "link"),
+    ],
 )
-def test_a_target_outside_the_directory_outlives_its_deletion(cluster, monkeypatch, form, percent, links):
+def test_a_target_outside_the_directory_outlives_its_deletion(cluster, monkeypatch, form, target, percent, way):
     _, *restored = take(cluster)
     name, revision, _ = take(cluster, form)
-    outside = move_outside(cluster, name)
+    outside = move_outside(cluster, name, target)
     limit_disk(cluster, monkeypatch, percent, is_other=False, holds="/var/lib/*")
     ending = cluster.restore(*restored)
-    assert "stays in" in ending and outside.stat().st_nlink == links
-    assert ("only a hard link" in ending) == (percent < 1)
-    assert ("changes whenever its job overwrites it" in cluster.type("list --no-loss")[1]) == (percent < 1)
-    assert cluster.restore(*restored) == "", "it is kept once"
+    assert "stays in" in ending and outside.stat().st_nlink == (1 if way == "copy" else 2)
+    assert ("only a hard link" in ending) == (way == "shared link")
+    assert ("changes whenever its job overwrites it" in cluster.type("list --no-loss")[1]) == (way == "shared link")
     outside.unlink()
     assert kept_path(cluster).read_bytes() == snapshot_at(revision) and fetch(cluster, name) == revision
 
@@ -310,6 +317,38 @@ def test_the_list_names_a_link_that_an_earlier_release_has_kept(cluster, prefix,
     listed = cluster.type("list --no-loss")[1]
     assert ("its job overwrites it" in listed) is is_shared
     assert ("stays until you delete" in listed) is not is_shared
+
+
+def test_a_jobs_copy_of_a_saved_zip_outside_the_directory_is_copied(cluster):
+    _, *restored = take(cluster)
+    cluster.store("etcd1", "nightly.zip", zip_of_save("nightly", restored[0] + 1))
+    move_outside(cluster, "nightly.zip", "nightly.zip")
+    assert "stays in" in cluster.restore(*restored) and kept_path(cluster).stat().st_nlink == 1
+
+
+def test_a_saved_zip_that_a_job_has_overwritten_is_kept_again(cluster):
+    _, *restored = take(cluster)
+    cluster.store("etcd1", "before.zip", zip_of_save("before", restored[0] + 1))
+    cluster.restore(*restored)
+    cluster.now += HOUR
+    cluster.store("etcd1", "before.zip", zip_of_save("other", restored[0] + 2))
+    assert kept_path(cluster).stat().st_nlink == 2
+    assert "stays in" in cluster.restore(*restored, run="r1") and "before.zip" not in cluster.files()
+
+
+def test_a_file_with_only_a_link_is_copied_by_the_next_run_that_has_room(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    _, revision, _ = take(cluster, "nightly.db")
+    outside = move_outside(cluster, "nightly.db")
+    with monkeypatch.context() as patch:
+        limit_disk(cluster, patch, 0.5, is_other=False)
+        assert all("only a hard link" in cluster.restore(*restored, run=run) for run in ("r0", "r1"))
+    ending = cluster.restore(*restored, run="r2")
+    assert "stays in" in ending and "only a hard link" not in ending
+    assert cluster.restore(*restored, run="r3") == ""
+    outside.write_bytes(b"the next save")
+    [copy] = cluster.directory.glob("etcd1/rke/fleetrecover/kept/revision-*")
+    assert copy.read_bytes() == snapshot_at(revision)
 
 
 def test_a_link_that_its_job_has_overwritten_does_not_count_as_kept(cluster, monkeypatch):
