@@ -81,10 +81,6 @@ class _Ahead:
     def may_move(self) -> bool:
         return self.is_inside and not self.is_written_once
 
-    @property
-    def has_time_of_day(self) -> bool:
-        return has_time_of_day(self.name) and has_time_of_day(posixpath.basename(self.path))
-
 
 @dataclass(frozen=True)
 class _Outcome:
@@ -199,7 +195,7 @@ class _HostKeeper:
         taken = {file.name.removeprefix(LINKED_PREFIX) for file in listed.files if file.is_kept}
         kept = commands.kept_directory(snapshots)
         outcomes: list[_Outcome] = []
-        for file in sorted(ahead, key=lambda each: each.has_time_of_day):  # those without one get the room first
+        for file in sorted(ahead, key=lambda each: has_time_of_day(each.name)):  # those without one get the room first
             names = (format_kept_name(file.name, file.revision, number) for number in itertools.count(1))
             name = next(each for each in names if each not in taken)
             taken.add(name)
@@ -231,9 +227,9 @@ class _HostKeeper:
         # A link that was overwritten has the new size and time too, but the old revision in its name.
         twins = {(strip_kept_prefix(file.name), file.size, file.mtime, parse_kept_revision(file.name)) for file in safe}
         found: dict[str, _Ahead] = {}
-        for copy in dict.fromkeys(
-            itertools.chain(*(self._take_while_ahead(each, ranges) for each in (by_time, by_name)))
-        ):
+        copies = dict.fromkeys(itertools.chain(*(self._take_while_ahead(each, ranges) for each in (by_time, by_name))))
+        # Of several symbolic links to one file, the name that a job may use again decides.
+        for copy in sorted(copies, key=lambda each: has_time_of_day(each.name)):
             ahead = self._resolve(copy, listed.real)
             has_twin = any((ahead.name, copy.size, copy.mtime, each) in twins for each in (ahead.revision, None))
             if not has_twin and ahead.path not in {file.path for file in kept}:
@@ -271,15 +267,12 @@ class _HostKeeper:
         return copy.recent.last in restored.asked
 
     def _resolve(self, file: SnapshotCopy, directory: str) -> _Ahead:
-        """A symbolic link's target is judged by its own name, since that is the name which a job writes."""
+        """In the directory, a symbolic link's target is judged by its own name, since that is the name which a job writes."""
         path = NodeReader(self.host, self.transport).read(commands.resolve_path(file.path))
         folder, own_name = posixpath.split(path)
         is_exact = parse_exact_time(own_name) is not None
         target = replace(file, path=path, name=own_name)
-        is_inside = posixpath.commonpath([path, directory]) == directory
-        comment = (
-            None if is_exact or not is_inside else read_comment_of_restorable_zip(self.host, self.transport, target)
-        )
+        comment = None if is_exact else read_comment_of_restorable_zip(self.host, self.transport, target)
         return _Ahead(
             path=path,
             name=own_name if folder == directory else file.name,
@@ -288,7 +281,7 @@ class _HostKeeper:
             db_size=file.db_size,
             is_written_once=is_exact or KIND.encode() in (comment or b""),  # `snapshot save` uses no name twice
             is_restorable_by_rke=comment is not None,
-            is_inside=is_inside,
+            is_inside=posixpath.commonpath([path, directory]) == directory,
         )
 
     def _list_ways(self, file: _Ahead, name: str, directory: str, record: str, *, spares_pods: bool) -> list[_Way]:
@@ -299,13 +292,14 @@ class _HostKeeper:
         copy = (kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name))
         link = (kept, commands.link_snapshot(file.path, kept))
         tight_copies = []
-        if not file.has_time_of_day:
+        if not has_time_of_day(file.name):
             reserve = self._reserve_room(file, spares_pods=spares_pods)
             tight_copies = [(kept, commands.copy_snapshot(file.path, kept, file.size, self.host.name, reserve))]
+        if not file.is_inside:  # it belongs to whoever has put it there
+            shared_link = (linked, commands.link_snapshot(file.path, linked))
+            return [copy, *tight_copies, shared_link] if tight_copies else [link, copy]
         if file.is_written_once:  # its maker's own restore needs it in place
             return [link, copy, *tight_copies, (hidden, commands.link_snapshot(file.path, hidden))]
-        if not file.is_inside:  # it belongs to whoever has put it there
-            return [copy, *tight_copies, (linked, commands.link_snapshot(file.path, linked))]
         move = (kept, commands.move_snapshot(file.path, kept, record, may_be_other_disk=True))
         ways = [copy, move] if file.is_restorable_by_rke else [move, copy]
         return [*ways, *tight_copies, (hidden, commands.move_snapshot(file.path, hidden, record))]

@@ -285,20 +285,13 @@ def test_a_jobs_file_gets_the_room_before_one_that_a_link_in_the_hidden_folder_k
 
 
 @pytest.mark.parametrize(
-    ("form", "target", "percent", "way"),
-    [
-        ("etcd-%F.db", "nightly.db", 14, "copy"),
-        ("etcd-%F.db", "nightly.db", 0.5, "shared link"),
-        ("etcd-%F-%H%M.db", "nightly.db", 14, "copy"),
-        ("etcd-%F-%H%M.db", "prod-20240115-0900.db", 50, "copy"),
-        ("etcd-%F-%H%M.db", "prod-20240115-0900.db", 14, "shared link"),
-        ("current", "2027-01-15T12:00:00Z_etcd", 50, "link"),
-    ],
+    ("form", "percent", "way"),
+    [("etcd-%F.db", 14, "copy"), ("etcd-%F.db", 0.5, "shared link"), ("etcd-%F-%H%M.db", 50, "link")],
 )
-def test_a_target_outside_the_directory_outlives_its_deletion(cluster, monkeypatch, form, target, percent, way):
+def test_a_target_outside_the_directory_outlives_its_deletion(cluster, monkeypatch, form, percent, way):
     _, *restored = take(cluster)
     name, revision, _ = take(cluster, form)
-    outside = move_outside(cluster, name, target)
+    outside = move_outside(cluster, name)
     limit_disk(cluster, monkeypatch, percent, is_other=False, holds="/var/lib/*")
     ending = cluster.restore(*restored)
     assert "stays in" in ending and outside.stat().st_nlink == (1 if way == "copy" else 2)
@@ -317,6 +310,16 @@ def test_the_list_names_a_link_that_an_earlier_release_has_kept(cluster, prefix,
     listed = cluster.type("list --no-loss")[1]
     assert ("its job overwrites it" in listed) is is_shared
     assert ("stays until you delete" in listed) is not is_shared
+
+
+@pytest.mark.parametrize("plain", ["a.db", "nightly.db"])
+def test_an_outside_target_is_copied_if_one_of_its_links_has_no_time_of_day(cluster, plain):
+    _, *restored = take(cluster)
+    timed, *_ = take(cluster, "etcd-%F-%H%M.db")
+    outside = move_outside(cluster, timed)
+    cluster.path_of("etcd1", plain).symlink_to(outside)
+    assert "stays in" in cluster.restore(*restored)
+    assert (cluster.kept_files(), outside.stat().st_nlink) == ({plain}, 1)
 
 
 def test_a_jobs_copy_of_a_saved_zip_outside_the_directory_is_copied(cluster):
